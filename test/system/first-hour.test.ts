@@ -69,6 +69,8 @@ describe('the first hour', () => {
 
   /** Looks at a page as it is on a desk and on a phone, by day and by night. */
   async function look(page: Page): Promise<void> {
+    // A click returns when the next page begins to arrive, which may be before its styles.
+    await page.waitForLoadState()
     const usual = page.viewportSize()!
     await page.evaluate(axe.source)
     for (const colorScheme of ['light', 'dark'] as const) {
@@ -194,6 +196,9 @@ describe('the first hour', () => {
   }
 
   it('goes from the first question to a restored picture and a rolled back update, with 3 and with 200 services', async () => {
-    await Promise.all([play(3, PHONE), play(200, DESKTOP)])
+    const plays = [play(3, PHONE), play(200, DESKTOP)]
+    // If one fails, the other one still needs the browser to clean up.
+    await Promise.allSettled(plays)
+    await Promise.all(plays)
   })
 })

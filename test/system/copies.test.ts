@@ -95,6 +95,15 @@ describe('copies', function () {
       expect((await restore('../../etc/passwd', '--from', 'usb')).exitCode).to.equal(5)
     })
 
+  it('are restored from the nearest place, whatever their order is', async () => {
+    lab.prepareCloud()
+    lab.configure([lab.cloud, lab.usb])
+    expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['cloud', 'usb'])
+    fs.rmSync(lab.at('main'), {recursive: true})
+    const {stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('restored'))
+    expect([stderr, lab.difference(lab.at('restored'))]).to.deep.equal(['warning: using the copy in usb\n', ''])
+  })
+
   it('are tested by every fourth restore test', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')

@@ -23,6 +23,7 @@ import {leftOutOf} from './left-out-disks.js'
 
 /** How often a backup is started again, because the server was busy with another backup of the guest. */
 const MOST_PASSES = 3
+const FAILED_VERIFICATION = 'failed its verification on the backup server'
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
 
 /** Backups of VMs and containers on a storage of the cluster. They are recognised by a mark in their notes. */
@@ -145,7 +146,7 @@ export class GuestBackups extends Service implements BackupStore {
       found === undefined
         ? 'does not exist any more'
         : found.verified === false
-          ? 'failed its verification on the backup server'
+          ? FAILED_VERIFICATION
           : found.sizeBytes !== undefined && found.sizeBytes !== sizeBytes
             ? 'has another size than when it was made'
             : undefined
@@ -281,7 +282,7 @@ export class GuestBackups extends Service implements BackupStore {
 }
 
 function marked(service: ServiceSettings, backup: Backup): ServiceBackup[] {
-  const {notes, sizeBytes = 0, time, volume} = backup
+  const {notes, sizeBytes = 0, time, verified, volume} = backup
   const run = runIn(notes, service.name)
   // A backup server lists incomplete backups with a size of 1.
   return run === undefined || sizeBytes === 1
@@ -290,6 +291,7 @@ function marked(service: ServiceSettings, backup: Backup): ServiceBackup[] {
         {
           ...{id: volume, service: service.name, run, time: Date.parse(time), sizeBytes},
           ...(backup.protected && {protected: true}),
+          ...(verified === false && {isDamaged: true, problem: `backup ${volume} ${FAILED_VERIFICATION}`}),
         },
       ]
 }

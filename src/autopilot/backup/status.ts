@@ -3,7 +3,8 @@ import {copyTargets, type CopyTarget} from '../settings/copy.js'
 import {notIn} from '../settings/parts.js'
 import type {BackupPart, Outcome} from '../settings/run.js'
 import {placeOfFiles} from './places.js'
-import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settings/settings.js'
+import type {AutopilotSettings, BackupSettings, CopyPlace, ServiceSettings} from '../settings/settings.js'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
@@ -97,6 +98,12 @@ export function mostBackupAge(
   return Number.POSITIVE_INFINITY
 }
 
+/** Returns the age in seconds from which a copy is too old. It cannot be newer than the backups, however often it is made. */
+export function mostCopyAge(settings: AutopilotSettings, {schedule}: CopyPlace, now: number): number {
+  const own = schedule === undefined ? 0 : mostBackupAge({...settings, backup: {schedule}}, now)
+  return Math.max(own, mostBackupAge(settings, now))
+}
+
 /** Returns the number of seconds between two scheduled backups. */
 export function backupInterval({backup: {schedule}, timeZone}: AutopilotSettings, now: number): number {
   const next = nextScheduled(schedule, now / 1000, timeZone) ?? 0
@@ -107,6 +114,7 @@ export function backupInterval({backup: {schedule}, timeZone}: AutopilotSettings
 const MOST_LOOK_AGE_MS = 3_600_000
 
 const AHEAD = 'the newest backup has a date in the future; check the clocks'
+const NOT_SYNCED = 'check the sync job on its backup server'
 
 /** States of backups that are no problem by themselves. */
 const SOUND: ReadonlySet<ServiceStatus['backup']> = new Set(['gone', 'off', 'ok', 'unknown'])
@@ -149,15 +157,22 @@ export function serviceStatus(
     const unseen = look?.problem === undefined ? undefined : `cannot look at its backups: ${look.problem}`
     const leftOut = newest === undefined ? [] : notIn(newest, service)
     const found = (health?.state === 'maintenance' ? undefined : health?.problem) ?? problem
-    const copies = copyTargets(settings, (target) => target.service === service).map((target) =>
-      copyStatus(target, {settings, state, now, look: looks.get(target.name)}),
-    )
+    const targets = copyTargets({...settings, services: [service]})
+    const copies = targets.map((target) => copyStatus(target, {settings, state, now, look: looks.get(target.name)}))
     const badCopy = copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unknown')
     const isProblem = found !== undefined || badCopy !== undefined || !SOUND.has(backup)
     const isUnsure = backup === 'unknown' || copies.some((copy) => copy.state === 'unknown')
     return {
       ...{name, type, state: isProblem ? 'problem' : isUnsure ? 'unknown' : 'ok', backup},
-      evidence: evidenceOf(service, newest, {look, place: placeOfFiles(settings.backup, service), health}),
+      evidence: [
+        ...(service.backup || service.isGone ? seenIn(settings.backup, service, {what: 'backup', newest, look}) : []),
+        ...targets.flatMap((target) =>
+          seenIn(target.place.backup, service, {
+            ...{what: 'copy', newest: state.newestBackup(target.name, 'verified'), look: looks.get(target.name)},
+          }),
+        ),
+        ...(health ? [{what: `health checks: ${health.state}`, at: new Date(health.checkedAt).toISOString()}] : []),
+      ],
       ...defined({
         leftOut: leftOut.length === 0 ? undefined : leftOut,
         backupTime: newest && new Date(newest.time).toISOString(),
@@ -196,12 +211,12 @@ export function failedStep(
 type Look = {readonly at: number; readonly problem?: string} | undefined
 
 /** Like a backup, a copy is ok only if it was seen recently. */
-function copyStatus(
+export function copyStatus(
   {name, place, service}: CopyTarget,
   {
     look,
     now,
-    settings: {backup, timeZone},
+    settings,
     state,
   }: {
     readonly settings: AutopilotSettings
@@ -213,17 +228,17 @@ function copyStatus(
   const latest = state.newestBackup(name)
   const newest = state.newestBackup(name, 'verified')
   const age = newest && Math.max(0, Math.round((now - newest.time) / 1000))
-  const schedule = place.schedule ?? backup.schedule
-  const known = verdict(service, age, mostBackupAge({backup: {schedule}, timeZone}, now), latest?.state)
+  const known = verdict(service, age, mostCopyAge(settings, place, now), latest?.state)
   const isSeen = look !== undefined && look.problem === undefined && now - look.at < MOST_LOOK_AGE_MS
   const isUnread = latest?.trace === CHANGED
   const isAhead = newest !== undefined && isInFuture(newest.time, now)
-  const isUnknown =
-    isUnread || (known === 'ok' && (!isSeen || isAhead)) || (known === 'missing' && look?.problem !== undefined)
+  // Whether a sync job was set up at all is known only when a copy has arrived.
+  const mayExist = known === 'missing' && (look?.problem !== undefined || place.isSynced === true)
+  const isUnknown = isUnread || (known === 'ok' && (!isSeen || isAhead)) || mayExist
   const one = isUnknown ? 'unknown' : known === 'ok' || known === 'missing' || known === 'stale' ? known : 'damaged'
   const last = state.lastStep(name, 'copy')
   const failed = last?.outcome === 'failed' ? String(last.result?.['message']) : undefined
-  const reason = isAhead ? AHEAD : (look?.problem ?? latest?.problem ?? failed)
+  const reason = isAhead ? AHEAD : (look?.problem ?? latest?.problem ?? (place.isSynced ? NOT_SYNCED : failed))
   const what = one === 'missing' ? 'has no copy' : one === 'damaged' ? 'has a damaged copy' : 'has only an old copy'
   return {
     ...{place: place.name, state: one},
@@ -242,27 +257,19 @@ function copyStatus(
   }
 }
 
-function evidenceOf(
-  {backup, isGone}: ServiceSettings,
-  newest: KnownBackup | undefined,
-  {
-    health,
-    look,
-    place,
-  }: {
-    readonly look: {readonly at: number; readonly problem?: string} | undefined
-    readonly place: string | undefined
-    readonly health: Health | undefined
-  },
+/** Returns what was seen in the place of backups or copies; nothing if it could not be looked at. */
+function seenIn(
+  place: BackupSettings,
+  service: ServiceSettings,
+  {look, newest, what}: {readonly what: string; readonly newest: KnownBackup | undefined; readonly look: Look},
 ): Evidence[] {
-  const at = (time: number): string => new Date(time).toISOString()
-  const seen = newest === undefined ? 'no backup' : `backup ${newest.id}`
-  return [
-    ...((backup || isGone) && look !== undefined && look.problem === undefined
-      ? [{what: seen, ...defined({where: place}), at: at(look.at)}]
-      : []),
-    ...(health === undefined ? [] : [{what: `health checks: ${health.state}`, at: at(health.checkedAt)}]),
-  ]
+  if (look === undefined || look.problem !== undefined) return []
+  const storage = newest && parseBackupVolume(newest.id)?.storage
+  // Copies of guests may be stored like files.
+  const asFiles = newest === undefined ? service : {...service, type: 'generic'}
+  const where = storage === undefined ? placeOfFiles(place, asFiles) : `storage ${storage}`
+  const seen = newest === undefined ? `no ${what}` : `${what} ${newest.id}`
+  return [{what: seen, ...defined({where}), at: new Date(look.at).toISOString()}]
 }
 
 /** Returns the newest step of two kinds of runs. */

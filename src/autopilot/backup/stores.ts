@@ -3,7 +3,7 @@ import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
-import type {CopyTarget} from '../settings/copy.js'
+import {storageKey, type CopyTarget} from '../settings/copy.js'
 import {isGuestService} from '../services/list.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
 import type {BackupStore, FileStore} from '../settings/store.js'
@@ -68,15 +68,16 @@ export class BackupStores {
    */
   async forCopies({place: {backup, name}, service}: Omit<CopyTarget, 'name'>): Promise<Result<BackupStore, Failure>> {
     const {backup: usual, copies} = this.autopilot.settings
-    const isAgain = isGuestService(service) && backup.storage !== undefined
+    const storage = isGuestService(service) ? storageKey(backup) : undefined
+    const isAgain = storage !== undefined
     const awake = isAgain ? ok() : await this.awake(backup)
     if (awake.isErr()) return err(awake.error)
     const isSame = isGuestService(service)
-      ? isAgain && backup.storage === (service.storage ?? namedStorage(usual))
+      ? isAgain && storage === (service.storage ?? (usual.server ? storageKey(usual) : namedStorage(usual)))
       : isSamePlace(backup, usual)
     const first = copies.find(
       (other) =>
-        other.name === name || (isAgain ? other.backup.storage === backup.storage : isSamePlace(other.backup, backup)),
+        other.name === name || (isAgain ? storageKey(other.backup) === storage : isSamePlace(other.backup, backup)),
     )
     if (isSame) return err(noPlace(name, service))
     if (first !== undefined && first.name !== name) return err(noPlace(name, service, first.name))

@@ -269,6 +269,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     })
   }
 
+  /** Asks during a run what `--accept-changes` answers in advance. */
+  protected readonly confirm = (question: string): ResultAsync<boolean, Failure> => {
+    this.progress.stop()
+    return this.prompt.confirm(question, '--accept-changes')
+  }
+
   /** Sends waiting notifications. A failure causes only a warning, so the exit code of the command stays the same. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)

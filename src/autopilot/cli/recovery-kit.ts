@@ -52,14 +52,19 @@ export async function recoveryKit(
   const files = places.map(({backup, name}) => fileOfPlace(name, backup, logins.value.get(name)))
   const {keyFile} = autopilot.installation
   const key = keyFile !== undefined && fs.existsSync(keyFile) ? fs.readFileSync(keyFile, 'utf8') : undefined
-  const [main, ...copies] = files.map(({keys}) => keys)
+  const [main, ...others] = files.map(({keys}) => keys)
+  const copies = settings.copies.flatMap(({isSynced, name}, at) => (isSynced ? [] : {name, ...others[at]}))
+  const jobs = settings.copies.flatMap(({backup: {server}, name}) =>
+    server === undefined ? [] : {name, target_server: server.server, target_datastore: server.datastore},
+  )
   const hasGuests = cluster !== undefined && stored.some((service) => isGuestService(service))
   const storages = hasGuests ? await storagesInKit(autopilot) : {files: [], missing: [], steps: []}
   const ssh = await sshInKit(places, autopilot.programs)
   const document = new Document({
     backup: {
       ...main,
-      ...(copies.length > 0 && {copies: copies.map((keys, at) => ({name: settings.copies[at]?.name, ...keys}))}),
+      ...(jobs.length > 0 && {proxmox_backup_server: {...settings.backup.server, sync_jobs: jobs}}),
+      ...(copies.length > 0 && {copies}),
     },
     services: stored.map((service) => fileOfService(service)),
   })
@@ -186,6 +191,6 @@ export function kitMarkdown({at, computer, files, places, steps}: Kit): string {
     ...files.flatMap(({name, text}) => [`\`${name}\`:`, `\`\`\`\n${text.trimEnd()}\n\`\`\``]),
     'Then run, in this folder:',
     steps.map(({command, why}, index) => `${index + 1}. ${why}: \`${command}\``).join('\n'),
-    'Each backup is taken from the first place that works. To choose one, add e.g. `--from cloud`.',
+    'The newest backup is taken from the nearest place that has it. To choose one, add e.g. `--from cloud`.',
   ].join('\n\n')
 }

@@ -1,13 +1,17 @@
+import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 import {BackupCheck, stateOf, UNSIGNED, type BackupChoice, type FoundBackup} from '../backup/check.js'
+import {addressOfFiles, shareOf} from '../backup/places.js'
 import {BackupStores} from '../backup/stores.js'
 import {CopyRuns} from './runs.js'
 import {copyTargets, type CopyTarget} from '../settings/copy.js'
-import type {ServiceSettings} from '../settings/settings.js'
+import {hostLocation, repositoryHost} from '../settings/location.js'
+import type {ServiceBackup} from '../settings/run.js'
+import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
 import {CHANGED} from '../state/state.js'
 
 /** Finds backups to restore, also among the copies in further places. */
@@ -34,7 +38,7 @@ export class CopyChoice {
 
   /**
    * Returns the requested backup, or the newest verified one. If there is none in its usual place, or that place does not answer,
-   * the copies are looked at, in the order of the autopilot file.
+   * the newest copy is used, from the nearest place that has it.
    * @param from name of the place to use
    */
   async choose(
@@ -57,13 +61,21 @@ export class CopyChoice {
     )
     let best = usual
     const problems: string[] = []
-    for (const target of targets) {
+    let newest: FoundBackup | undefined
+    // The copies of one run have the same data, although a guest is backed up to each storage at another time.
+    const isBetter = ({run, time}: ServiceBackup): boolean =>
+      newest === undefined || (choice.id === undefined && run !== newest.run && time > newest.time)
+    for (const target of targets.toSorted((a, b) => distanceOf(a.place.backup) - distanceOf(b.place.backup))) {
+      // A place may be slow, so it is not asked if it is known to have nothing better.
+      const known = state.backups(target.name)
+      if (newest !== undefined && known.length > 0 && !known.some((copy) => isNewer(copy) && isBetter(copy))) continue
       const found = (await this.list(target)).andThen((copies) => chosen(copies, choice, target))
-      if (found.isOk() && isGood(found) && isNewer(found.value)) return found
+      if (found.isOk() && isGood(found) && isNewer(found.value) && isBetter(found.value)) newest = found.value
       if (found.isErr()) problems.push(`${target.place.name}: ${found.error.message}`)
       if (best === undefined || (best.isErr() && found.isOk())) best = found
     }
 
+    if (newest !== undefined) return ok(newest)
     if (best === undefined)
       return fail('not-found', `${service.name} is not copied to ${from}`, {
         hint: 'See backup.copies in the autopilot file',
@@ -72,6 +84,15 @@ export class CopyChoice {
       ? best.mapErr((failed) => ({...failed, message: [failed.message, ...problems].join('; ')}))
       : best
   }
+}
+
+/** Ranks places by their address: 0 for a disk of this computer, 1 for the network at home, 2 for the internet. */
+function distanceOf(place: BackupSettings): number {
+  const address = addressOfFiles(place)
+  if (address === undefined) return place.server && hostLocation(place.server.server).isElsewhere ? 2 : 1
+  if (path.isAbsolute(address)) return shareOf(address) === undefined ? 0 : 1
+  const host = repositoryHost(address)
+  return host === undefined || hostLocation(host).isElsewhere ? 2 : 1
 }
 
 function chosen(

@@ -26,6 +26,7 @@ export async function pruneCopies(
     return fail(
       'refused',
       `old copies were kept: ${old.length} of ${all.length} would be deleted; if that is right: homelab autopilot backup copy ${service.name} --to ${place.name} --accept-changes`,
+      {details: {question: `Delete ${old.length} of ${all.length} copies of ${service.name} in ${place.name}?`}},
     )
   }
 

@@ -22,12 +22,15 @@ import type {BackupStore} from '../settings/store.js'
 import {CHANGED, type Step} from '../state/state.js'
 import {copyArchive, isOnDiskOf} from './folder.js'
 import {GuestArchives, nameOf} from './guests.js'
+import {reportOverdue} from './overdue.js'
 import {pruneCopies} from './pruning.js'
 import {RepositoryCopies} from './repository.js'
 
 export interface CopyOptions extends RunOptions {
   /** Accepts that more than half of the copies of a service are deleted. */
   readonly accept: boolean
+  /** Asks whether that may be done. Fails if there is nobody to ask, or after Ctrl-C. */
+  readonly confirm?: (question: string) => PromiseLike<Result<boolean, Failure>>
 }
 
 export interface CopyResult {
@@ -39,6 +42,8 @@ export interface CopyResult {
   /** False if the newest backup was there already. */
   readonly isNew: boolean
   readonly deleted: readonly string[]
+  /** Why expired copies are still there. `question`: they are deleted if the user agrees. */
+  readonly kept?: {readonly reason: string; readonly question?: string}
   readonly warnings?: readonly string[]
 }
 
@@ -62,11 +67,10 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
         })
   }
 
-  /** A place that is away for a night is no problem yet; `serviceStatus` knows when a copy is too old. */
+  /** A place that is away for a night is no problem yet; `reportOverdue` says when it is. */
   protected notice(result: Result<CopyResult, Failure>): Notice | undefined {
-    return result.isErr() && result.error.kind === 'check-failed'
-      ? {event: 'backup_failed', text: failureText(result.error)}
-      : undefined
+    if (result.isOk()) return result.value.kept && {event: 'copies_kept', text: result.value.kept.reason}
+    return result.error.kind === 'check-failed' ? {event: 'backup_failed', text: failureText(result.error)} : undefined
   }
 
   /** A new copy does not replace an older one that is damaged. */
@@ -81,6 +85,8 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     before: Step,
   ): Promise<Result<CopyResult, Failure>> {
     const {name, place, service} = target
+    if (place.isSynced)
+      return fail('not-supported', `${place.name} gets its copies from a sync job on its backup server`)
     const backup = await this.autopilot.part(BackupCheck).choose(service)
     if (backup.isErr()) return err(backup.error)
     const store = await this.autopilot.part(BackupStores).forCopies(target)
@@ -123,16 +129,36 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     return ok({
       ...{service: service.name, place: place.name, backup: id, time: new Date(time).toISOString(), sizeBytes},
       ...{isNew: !isGood, deleted: pruned.unwrapOr([])},
+      ...(pruned.isErr() && {kept: keptBy(pruned.error)}),
       ...(warnings.length > 0 && {warnings}),
     })
+  }
+
+  /** Makes copies now. Questions come last, so that no copy waits for an answer. */
+  async make(targets: readonly CopyTarget[], options: CopyOptions): Promise<RunResult<CopyResult>> {
+    const made = await this.start(targets, options)
+    const results = [...made.results]
+    for (const [at, one] of results.entries()) {
+      const question = one.ok ? one.value.kept?.question : undefined
+      if (!one.ok || question === undefined) continue
+      const agreed = await options.confirm?.(question)
+      if (agreed?.isOk() !== true) break
+      if (!agreed.value) continue
+      const target = targets.filter(({name}) => name === one.target)
+      const [again = one] = (await this.start(target, {accept: true, parallel: 1, signal: options.signal})).results
+      results[at] = again.ok ? {...again, value: {...again.value, isNew: one.value.isNew}} : again
+    }
+
+    return {...made, results}
   }
 
   /** Copies new backups to the places that want them at once, and adds the results to those of the backups. */
   async follow({results, run}: RunResult<ServiceResult>, options: CopyOptions): Promise<RunResult<ServiceResult>> {
     const made = new Set(results.flatMap((one) => (one.ok ? one.target : [])))
     const targets = this.due().filter(({place, service}) => place.schedule === undefined && made.has(service.name))
-    if (targets.length === 0) return {results, run}
-    const copied = (await this.start(targets, options)).results
+    const copied = targets.length === 0 ? [] : (await this.make(targets, options)).results
+    await this.look(copyTargets(this.autopilot.settings, ({place}) => place.isSynced === true))
+    if (!options.signal.aborted) reportOverdue(this.autopilot)
     return {
       run,
       results: results.map((one) => {
@@ -155,11 +181,11 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
   due(pauseMs = 0): CopyTarget[] {
     const {settings, state, timing} = this.autopilot
     const now = timing.now()
-    return copyTargets(settings, ({name, place: {schedule}, service}) => {
+    return copyTargets(settings, ({name, place: {isSynced, schedule}, service}) => {
       const backup = state.newestBackup(service.name, 'verified')
       // Copies may be newer, if the newest backup itself was damaged since.
       const isCopied = state.backups(name).some((copy) => copy.run === backup?.run && copy.state === 'verified')
-      if (backup === undefined || isCopied) return false
+      if (backup === undefined || isCopied || isSynced) return false
       const last = state.lastStep(name, 'copy')
       if (last?.startedAt === undefined) return true
       // Each attempt reads what is damaged, and in the cloud that is the whole repository.
@@ -206,7 +232,7 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
 
   /** Lists the copies in a place, and records what has become of them. Those that are gone are forgotten. */
   async list(target: CopyTarget, store: BackupStore): Promise<Result<ServiceBackup[], Failure>> {
-    const {name, service} = target
+    const {name, place, service} = target
     const {state} = this.autopilot
     const isOwn = (copy: ServiceBackup): boolean => !isOfOtherFile(this.autopilot, service, copy)
     const listed = (await store.list(service)).map((copies) => copies.filter((copy) => isOwn(copy)))
@@ -222,6 +248,16 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     const problems = listed.value.flatMap((found) => {
       const {id, isDamaged, problem = 'its repository has lost data', trace, trust} = found
       const copy = known.get(id)
+      const isArrived = place.isSynced && copy === undefined && this.sameIn(target, found) === undefined
+      if (isArrived) {
+        // A copy of a backup that does not count is no better.
+        const original = state.backups(service.name).find(({run}) => run === found.run)
+        const doubt = original?.state === 'unverified' ? original.problem : undefined
+        const is = isDamaged ? 'damaged' : doubt === undefined ? 'verified' : 'unverified'
+        state.putBackup({...found, service: name}, is, isDamaged ? problem : doubt)
+        return isDamaged ? problem : []
+      }
+
       // A new computer with the key of the former one knows no copies yet.
       if (known.size === 0 && trust === 'signed' && isDamaged !== true && this.sameIn(target, found) === undefined)
         state.putBackup({...found, service: name, trace: CHANGED}, 'unverified', `${id} was not read yet`)
@@ -378,6 +414,10 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
 
     if (problem !== undefined && copies.some(({id}) => known.get(id)?.state !== 'damaged')) this.report(name, problem)
   }
+}
+
+function keptBy({details, message}: Failure): NonNullable<CopyResult['kept']> {
+  return {reason: message, ...defined({question: details?.['question'] as string | undefined})}
 }
 
 /** True if two backups are the same file or snapshot. Backup servers give copies that they exchange the same name. */

@@ -1,6 +1,6 @@
 import os from 'node:os'
 import path from 'node:path'
-import {ok, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {disksOf} from '../../domain/device/disks.js'
@@ -24,8 +24,10 @@ import {guestSelector, type BackupSettings, type CopyPlace, type ServiceSettings
 /** What is left of a service after a loss. */
 export interface Survivor {
   readonly service: string
-  /** False if the service itself is lost, or a part of it. */
-  readonly isThere: boolean
+  /** `ok`: it is still there, or a backup that was just seen. `unknown`: something could not be looked at. */
+  readonly state: 'ok' | 'problem' | 'unknown'
+  /** False if the service itself is lost, or a part of it; absent if it is not known where it is. */
+  readonly isThere?: boolean
   /** The place of the newest backup or copy that is left: the name of a place in `backup.copies`, or `backup`. */
   readonly place?: string
   readonly time?: string
@@ -40,6 +42,8 @@ interface Stored {
   readonly location: Location
   /** Where the copy itself is, if its password may be lost without it. */
   readonly locked?: Location
+  /** Why its place cannot be looked at now. */
+  readonly unseen?: string
 }
 
 /** What is known of the cluster; empty without one. */
@@ -48,6 +52,7 @@ interface Cluster {
   readonly storages: readonly StorageDefinition[]
   /** The node of each backup. */
   readonly backups: ReadonlyMap<string, string>
+  /** Guests whose configuration could be read. */
   readonly known: ReadonlyMap<Guest, KnownGuest>
 }
 
@@ -58,6 +63,8 @@ interface KnownGuest {
   readonly addresses: readonly string[]
 }
 
+const NO_CLUSTER: Cluster = {guests: [], storages: [], backups: new Map(), known: new Map()}
+
 /** Finds out what would be left if a computer, a storage, a place or everything at home were lost. */
 export class Survival {
   constructor(private readonly autopilot: Autopilot) {}
@@ -65,7 +72,9 @@ export class Survival {
   /** @param lost `home`, `this-computer`, or the name of a node, a host, a storage or a place */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
     const {timing} = this.autopilot
-    const cluster = await this.cluster()
+    const read = await this.cluster()
+    if (read.isErr() && services.some((service) => isGuestService(service))) return err(read.error)
+    const cluster = read.unwrapOr(NO_CLUSTER)
     const isPrinted = !(await needsKit(this.autopilot))
     const found = services.map((service) => ({
       service,
@@ -86,21 +95,25 @@ export class Survival {
     }
 
     return ok(
-      found.map(({itself, service, stored}) => {
-        const [left] = stored.filter(({location}) => !isGone(location)).sort((a, b) => b.time - a.time)
-        const isThere = !service.isGone && !isGone(itself)
+      found.map(({itself, service, stored}): Survivor => {
+        const rest = stored.filter(({location}) => !isGone(location)).sort((a, b) => b.time - a.time)
+        const left = rest.find(({unseen}) => unseen === undefined) ?? rest[0]
+        const guest = isGuestService(service) ? this.guest(service, cluster) : undefined
+        const isKnown = !isGuestService(service) || (guest !== undefined && cluster.known.has(guest))
+        const isThere = service.isGone || isGone(itself) ? false : isKnown || undefined
+        const isSafe = isThere === true || (left !== undefined && left.unseen === undefined)
         const locked = stored.find((one) => isGone(one.location) && one.locked && !isGone(one.locked))
         return {
-          ...{service: service.name, isThere},
+          service: service.name,
+          state: isSafe ? 'ok' : isThere === false && left === undefined ? 'problem' : 'unknown',
           ...defined({
+            isThere,
             place: left?.place,
             time: left && new Date(left.time).toISOString(),
             ageSeconds: left && Math.max(0, Math.round((timing.now() - left.time) / 1000)),
             problem: locked
               ? `the password of ${locked.place} may be only here; to print it: homelab autopilot recovery-kit`
-              : !isThere && left === undefined && stored.length > 0
-                ? `lost, too: ${stored.map(({place}) => place).join(', ')}`
-                : undefined,
+              : doubtOf(isThere, left, stored),
           }),
         }
       }),
@@ -109,7 +122,7 @@ export class Survival {
 
   /** Returns services whose backups would all be lost together with them, and with which computer or storage. */
   async unprotected(services: readonly ServiceSettings[]): Promise<{service: string; lost: string}[]> {
-    const cluster = await this.cluster()
+    const cluster = (await this.cluster()).unwrapOr(NO_CLUSTER)
     return services.flatMap((service) => {
       const [itself, stored] = [this.itself(service, cluster), this.stored(service, cluster, true)]
       const {backup, copies} = this.autopilot.settings
@@ -123,14 +136,16 @@ export class Survival {
 
   /** Returns a sentence about where each place of copies is assumed to be. */
   async assumptions(): Promise<string[]> {
-    const cluster = await this.cluster()
+    const cluster = (await this.cluster()).unwrapOr(NO_CLUSTER)
     const unsure = this.autopilot.settings.copies.filter(({location}) => location === undefined)
     return unsure.map((place) => {
       const {backup, name} = place
       const isStorage = backup.root === undefined && backup.repository === undefined
-      const concluded = isStorage
-        ? this.storageLocation(backup.storage ?? '', undefined, cluster)
-        : this.folderLocation(backup, cluster)
+      const concluded = backup.server
+        ? this.hostAt(backup.server.server, cluster)
+        : isStorage
+          ? this.storageLocation(backup.storage ?? '', undefined, cluster)
+          : this.folderLocation(backup, cluster)
       const {isElsewhere, with: names} = this.placed(place, concluded, cluster)
       const others = [...names.filter((one) => one !== name), ...(isElsewhere ? [] : [HOME])]
       return others.length === 0 ? `${name} is elsewhere` : `${name} would be lost with ${others.join(' or ')}`
@@ -159,6 +174,7 @@ export class Survival {
         }),
       ),
     ]
+    const looks = state.looks()
     return places.flatMap(({backup, copy, name, place}) => {
       const newest = state.newestBackup(name, 'verified')
       if (newest === undefined) return []
@@ -171,7 +187,8 @@ export class Survival {
       const location = copy === undefined ? concluded : this.placed(copy, concluded, cluster)
       const isLocked = volume === undefined && backup.repositoryPassword !== undefined && !isPrinted
       const locked = {with: [...location.with, ...this.here(cluster).with], isElsewhere: false}
-      return [{place, time: newest.time, ...(isLocked ? {location: locked, locked: location} : {location})}]
+      const seen = {place, time: newest.time, ...defined({unseen: looks.get(name)?.problem})}
+      return [{...seen, ...(isLocked ? {location: locked, locked: location} : {location})}]
     })
   }
 
@@ -234,20 +251,36 @@ export class Survival {
     return guests.find((guest) => guest.type === type && (selector === `vmid=${guest.vmid}` || selector === guest.name))
   }
 
-  private async cluster(): Promise<Cluster> {
-    const {services} = this.autopilot.settings
-    const connected = services.some((service) => isGuestService(service)) ? await this.autopilot.cluster() : undefined
-    if (connected?.isOk() !== true) return {guests: [], storages: [], backups: new Map(), known: new Map()}
+  private async cluster(): Promise<Result<Cluster, Failure>> {
+    if (!this.autopilot.settings.services.some((service) => isGuestService(service))) return ok(NO_CLUSTER)
+    const connected = await this.autopilot.cluster()
+    if (connected.isErr()) return err(connected.error)
     const pve = connected.value
-    const guests = (await pve.repository(Inventory).resources()).map((found) => found.guests).unwrapOr([])
-    const storages = (await pve.repository(StorageRepository).list()).unwrapOr([])
+    const read = await ResultAsync.combine([
+      pve.repository(Inventory).resources(),
+      pve.repository(StorageRepository).list(),
+    ])
+    if (read.isErr()) return err(read.error)
+    const [{guests}, storages] = read.value
     const {backups} = (await pve.service(BackupInventoryService).list()).unwrapOr({backups: [], unseen: []})
-    const known = await Promise.all(guests.map(async (guest) => [guest, await configured(pve, guest)] as const))
-    return {
-      ...{guests, storages, known: new Map(known)},
+    const configs = await Promise.all(guests.map((guest) => configured(pve, guest)))
+    return ok({
+      ...{guests, storages, known: new Map(configs.flat())},
       backups: new Map(backups.map(({node, volume}) => [volume, node])),
-    }
+    })
   }
+}
+
+/** Returns what is uncertain or lost about a service, given the best backup that is `left` of those that are `stored`. */
+function doubtOf(
+  isThere: boolean | undefined,
+  left: Stored | undefined,
+  stored: readonly Stored[],
+): string | undefined {
+  if (left?.unseen !== undefined) return `cannot look at ${left.place}: ${left.unseen}`
+  if (isThere === undefined) return 'cannot find out where its disks are; check its node'
+  const isAllLost = !isThere && left === undefined && stored.length > 0
+  return isAllLost ? `lost, too: ${stored.map(({place}) => place).join(', ')}` : undefined
 }
 
 /** Adds what a computer is lost with if it is a guest: its node, and the storages with its disks. */
@@ -259,13 +292,14 @@ function withGuest(location: Location, names: readonly string[], {guests, known}
   return {...location, with: [...location.with, ...needed]}
 }
 
-async function configured(pve: Pve, guest: Guest): Promise<KnownGuest> {
-  const config = (await pve.repository(GuestRepository).config(guest)).unwrapOr({})
-  const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
-  return {
-    storages: disksOf(guest.type, {now, next: now}).flatMap(({storage}) => storage ?? []),
-    addresses: Object.values(now).flatMap((value) =>
-      [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),
-    ),
-  }
+/** Returns an entry for `Cluster.known`; none if the node of the guest does not answer. */
+async function configured(pve: Pve, guest: Guest): Promise<(readonly [Guest, KnownGuest])[]> {
+  const config = await pve.repository(GuestRepository).config(guest)
+  if (config.isErr()) return []
+  const now = Object.fromEntries(Object.entries(config.value).map(([key, value]) => [key, String(value)]))
+  const storages = disksOf(guest.type, {now, next: now}).flatMap(({storage}) => storage ?? [])
+  const addresses = Object.values(now).flatMap((value) =>
+    [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),
+  )
+  return [[guest, {storages, addresses}]]
 }

@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import {reportOverdue} from '../copies/overdue.js'
 import {copyTargets} from '../settings/copy.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -272,6 +273,7 @@ export class DaemonRuns {
       for (const {backupTime, name} of stale)
         this.autopilot.part(Outbox).queue('backup_stale', name, `the last verified backup is of ${backupTime}`)
     })
+    reportOverdue(this.autopilot)
   }
 }
 

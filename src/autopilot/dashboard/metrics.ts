@@ -71,6 +71,21 @@ export class Metrics {
         services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
       ],
       [
+        'backup_ok',
+        '1 if a recent, verified backup was just seen in its place, else 0.',
+        services.map(({backup, labels}) => [
+          labels,
+          backup === 'off' ? undefined : Number(backup === 'ok' || backup === 'gone'),
+        ]),
+      ],
+      [
+        'copy_ok',
+        '1 if a recent, verified copy was just seen in this place, else 0.',
+        services.flatMap(({copies = [], labels}) =>
+          copies.map(({place, state}): Sample => [{...labels, place}, Number(state === 'ok')]),
+        ),
+      ],
+      [
         'backup_timestamp_seconds',
         'When the last verified backup was made.',
         services.map(({backupTime, labels}) => [labels, scaled(backupTime && Date.parse(backupTime), 1 / 1000)]),

@@ -56,7 +56,7 @@ export function copiesOf(raw: RawBackup, reading: Reading): CopyPlace[] {
     ...one,
   }))
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
-  return [...copies, ...others].map(({name, place, prune = true, rate, schedule, services, ...own}) => ({
+  const made = [...copies, ...others].map(({name, place, prune = true, rate, schedule, services, ...own}) => ({
     ...{name, prune, ...defined({schedule, location: place})},
     ...(services !== undefined && {services: [services].flat()}),
     ...(rate !== undefined && {bytesPerSecond: parseSize(rate).unwrapOr(0)}),
@@ -65,6 +65,24 @@ export function copiesOf(raw: RawBackup, reading: Reading): CopyPlace[] {
       reading,
     ),
   }))
+  const synced = syncJobs(raw).map(({name, place, schedule, target}): CopyPlace => ({
+    ...{name, schedule, prune: false, isSynced: true, ...defined({location: place})},
+    backup: backupOf({proxmox_backup_server: target}, reading),
+  }))
+  return [...made, ...synced]
+}
+
+function syncJobs({proxmox_backup_server: source}: RawBackup) {
+  const jobs = source?.enabled === false ? [] : (source?.sync_jobs ?? [])
+  return jobs.map(({name, place, schedule = 'daily', target_datastore: datastore, target_server: server}, at) => {
+    const isFirst = jobs.findIndex((other) => other.target_datastore === datastore) === at
+    return {
+      name: name ?? (isFirst ? datastore : `${datastore}-${at + 1}`),
+      place,
+      schedule,
+      target: {server, datastore},
+    }
+  })
 }
 
 const RESTIC_KEYS = /^(?:repository|environment_file)/
@@ -84,18 +102,21 @@ export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: 
 }
 
 /** Returns the commands for copies between Proxmox Backup Servers, which only these servers can make. */
-export function syncJobs({proxmox_backup_server: server}: RawBackup = {}): string[] {
-  return (server?.sync_jobs ?? []).map((job, index) => {
-    const {schedule = 'daily', target_datastore: store = 'DATASTORE', target_server: target = 'the other server'} = job
-    const name = `homelab-${index + 1}`
-    const words = (values: readonly unknown[]): string => shellLine(values.map(String))
-    const commands = [
-      words(['remote', 'create', name, '--host', server?.server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD']),
-      words([
-        ...['sync-job', 'create', name, '--remote', name, '--remote-store', server?.datastore],
-        ...['--store', store, '--schedule', schedule],
-      ]),
-    ]
-    return `backup.proxmox_backup_server.sync_jobs has no effect here; run on ${String(target)}: ${commands.map((one) => `proxmox-backup-manager ${one}`).join(' && ')}`
+export function syncCommands(raw: RawBackup = {}): string[] {
+  const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}
+  return syncJobs(raw).map(({name, schedule, target}, index) => {
+    const id = `homelab-${index + 1}`
+    const there = [
+      ['remote', 'create', id, '--host', server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD'],
+      [
+        ...['sync-job', 'create', id, '--remote', id, '--remote-store', datastore],
+        ...['--store', target.datastore, '--schedule', schedule],
+      ],
+    ].map((words) => shellLine(['proxmox-backup-manager', ...words]))
+    const here = shellLine([
+      ...['homelab', 'proxmox', 'storage', 'add', 'pbs', name],
+      ...['--server', target.server, '--datastore', target.datastore, '--username', 'USER@pbs'],
+    ])
+    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server; run once on ${target.server}: ${there.join(' && ')}; its copies are unknown until the cluster can see them: ${here}`
   })
 }

@@ -9,7 +9,7 @@ import {SERVICES} from '../services/list.js'
 import {PRESET_NAMES} from '../services/presets.js'
 import {dependencyProblems} from '../settings/health-check.js'
 import type {KnownGuest} from '../settings/known-guest.js'
-import {copyTargets} from '../settings/copy.js'
+import {copyTargets, storageKey} from '../settings/copy.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -150,8 +150,9 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
 /** Finds copies that would never be made, e.g. since a service was renamed. */
 function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((place) => {
-    const {repository, root, storage} = place.backup
-    if ((repository ?? root ?? storage) === undefined) return [`${place.name} has no root, repository or storage`]
+    const {repository, root} = place.backup
+    if ((repository ?? root ?? storageKey(place.backup)) === undefined)
+      return [`${place.name} has no root, repository or storage`]
     return (place.services ?? []).flatMap((name) => {
       const service = services.find((one) => one.name === name)
       if (service === undefined && skipped.every((one) => one.name !== name))

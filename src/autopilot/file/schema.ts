@@ -126,6 +126,14 @@ const destination = z.strictObject({
   ...z.partial(z.omit(copy, {name: true, root: true})).shape,
 })
 
+const syncJob = z.strictObject({
+  name: z.optional(described(serviceName, 'Name of the place; by default that of its datastore.')),
+  target_server: text,
+  target_datastore: serviceName,
+  schedule: z.optional(described(schedule, 'When the other server fetches them; by default daily.')),
+  place: copy.shape.place,
+})
+
 const backup = z.strictObject({
   enabled: flag,
   ...storing,
@@ -142,7 +150,7 @@ const backup = z.strictObject({
       ...secretKeys('password', 'Password of the user.'),
       fingerprint: z.optional(text),
       verify_ssl: flag,
-      sync_jobs: z.optional(z.array(z.looseObject({}))),
+      sync_jobs: z.optional(described(z.array(syncJob), 'Other backup servers that fetch the backups from this one.')),
     }),
   ),
   direct_storage: z.optional(

@@ -23,7 +23,7 @@ import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {defined} from '../../domain/defined.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {wordsOf} from '../settings/fields.js'
-import {backupOf, copiesOf, syncJobs, uselessKeys} from './backups-of.js'
+import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
 import {knownOf, leftOut, serviceFor, unlisted} from './guests-of.js'
 import {pluginOf} from './plugins.js'
 import type {RawAutopilot, RawBackup, RawChannel, RawCommon, RawHealthCheck, RawService, RawUpdate} from './schema.js'
@@ -93,7 +93,7 @@ export function autopilotSettings(
     warnings: [
       ...withoutEffect(raw),
       ...services.flatMap((service) => withoutEffectIn(service)),
-      ...syncJobs(raw.backup),
+      ...syncCommands(raw.backup),
       ...withoutFolder(backup, enabled),
     ],
   }

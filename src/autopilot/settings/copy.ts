@@ -1,4 +1,4 @@
-import type {CopyPlace, ServiceSettings} from './settings.js'
+import type {BackupSettings, CopyPlace, ServiceSettings} from './settings.js'
 
 /** A service together with a place for copies of its backups. */
 export interface CopyTarget {
@@ -23,7 +23,14 @@ export function copyTargets(
 }
 
 /** True if a place gets copies of a service. A Proxmox storage can hold only guests. */
-function holds({backup: {repository, root}, services}: CopyPlace, service: ServiceSettings): boolean {
+function holds({backup: {repository, root}, isSynced, services}: CopyPlace, service: ServiceSettings): boolean {
+  // With a storage of its own, a guest is not on the server that is synced.
+  if (isSynced && service.storage !== undefined) return false
   const isGuest = service.type === 'vm' || service.type === 'lxc'
   return (services?.includes(service.name) ?? true) && (isGuest || root !== undefined || repository !== undefined)
+}
+
+/** Identifies the storage of the cluster on which a place has copies of guests; undefined if they are files or in a repository. */
+export function storageKey({server, storage}: BackupSettings): string | undefined {
+  return server === undefined ? storage : `${server.server}:${server.datastore}`
 }

@@ -17,6 +17,7 @@ export const EVENTS = {
   backup_success: {problem: false, title: 'backed up', topic: 'backup', isEnd: true},
   backup_failed: {problem: true, title: 'backup failed', topic: 'backup'},
   backup_stale: {problem: true, title: 'no recent backup', topic: 'backup'},
+  copies_kept: {problem: true, title: 'old copies not deleted', topic: 'backup'},
   update_available: {problem: false, title: 'update available'},
   update_success: {problem: false, title: 'updated', topic: 'update', isEnd: true},
   update_failed: {problem: true, title: 'update failed', topic: 'update'},

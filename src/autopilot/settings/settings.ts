@@ -134,6 +134,8 @@ export interface CopyPlace {
   readonly bytesPerSecond?: number
   /** False if the place only accepts new data, so that nothing is deleted there. */
   readonly prune: boolean
+  /** Set for the target of a sync job. Its backup server fetches the copies, so they are only looked at. */
+  readonly isSynced?: true
   /** What the place would be lost with, e.g. `office`. Default: concluded from its address. */
   readonly location?: string
   /** How backups are stored there, and how many are kept. */

@@ -89,11 +89,13 @@ export default class AutopilotStatus extends AutopilotCommand {
       empty: 'no services in the autopilot file',
     })
   }
+
   private showLeft(rows: readonly Survivor[]): object {
-    if (rows.some(({isThere, place}) => !isThere && place === undefined)) this.endWith(EXIT_CODES['check-failed'])
+    if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
       columns: [
         {key: 'service'},
+        {key: 'state', default: false},
         {key: 'isThere', header: 'ITSELF', format: (isThere) => (isThere === true ? 'still there' : 'lost')},
         {key: 'place', header: 'BACKUP IN'},
         {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},

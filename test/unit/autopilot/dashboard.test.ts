@@ -381,6 +381,7 @@ describe('dashboard', () => {
     expect(details.backups).to.have.length(1)
     expect(await read('/metrics'))
       .to.contain('homelab_service_up{service="git"} 0')
+      .and.contain('homelab_backup_ok{service="db"} 1')
       .and.contain('homelab_backup_size_bytes{service="db"} 1073741824')
       .and.match(/homelab_storage_full_in_seconds\{.*\} 475200/)
   })

@@ -344,7 +344,7 @@ services:
   it('keeps the names of the events, which files have', () => {
     const problems = Object.entries(EVENTS).filter(([, {problem}]) => problem)
     expect(problems.map(([name]) => name).join(' ')).to.equal(
-      'backup_failed backup_stale update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
+      'backup_failed backup_stale copies_kept update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
     )
     const others = ['backup_success', 'update_available', 'update_success', 'restore_test_success']
     expect(Object.keys(EVENTS)).to.have.members([...problems.map(([name]) => name), ...others])

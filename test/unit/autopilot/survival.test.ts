@@ -32,7 +32,7 @@ import {dice, type Dice} from '../../helpers/random-clusters.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 100)
+const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 1000)
 
 const NODES = ['pve1', 'pve2', 'pve3']
 /** Storages, and what each is lost with. `local` is a different disk on each node. */
@@ -251,7 +251,7 @@ describe('what is left after a loss', () => {
     const copies = [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, state})
     const [left] = (await new Survival(autopilot).after(services, HERE))._unsafeUnwrap()
-    expect(left).to.deep.equal({service: 'photos', isThere: false, problem: 'lost, too: backup, usb'})
+    expect(left).to.deep.equal({service: 'photos', state: 'problem', isThere: false, problem: 'lost, too: backup, usb'})
   })
 
   it('has the same logins in the recovery kit, whatever characters and files they have', async () => {

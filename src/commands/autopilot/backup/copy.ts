@@ -26,10 +26,10 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)
     const {'accept-changes': accept, parallel, to} = flags
-    const targets = await this.copies(argv as string[], to)
+    const targets = (await this.copies(argv as string[], to)).filter(({place}) => !place.isSynced || to !== undefined)
     const autopilot = await this.open(accept ? 'accept-copies' : 'create')
     return this.report(autopilot, targets.length, COPIES, (onDone) =>
-      new CopyRuns(autopilot).start(targets, {accept, parallel, signal: this.signal, onDone}),
+      new CopyRuns(autopilot).make(targets, {accept, confirm: this.confirm, parallel, signal: this.signal, onDone}),
     )
   }
 }

@@ -40,7 +40,7 @@ Problems are sent to its notification channels. To continue a run that was inter
       const options = {accept, parallel: flags.parallel, signal: this.signal}
       const made = await runs.start(services, {...options, onDone})
       onPhase('copying')
-      const copied = await new CopyRuns(autopilot).follow(made, {...options, accept: false})
+      const copied = await new CopyRuns(autopilot).follow(made, {...options, accept: false, confirm: this.confirm})
       // Warns if the next backups will not fit into their folder.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
       return copied

@@ -104,6 +104,67 @@ describe('copies', function () {
     expect([stderr, lab.difference(lab.at('restored'))]).to.deep.equal(['warning: using the copy in usb\n', ''])
   })
 
+  /** Changes a bit of the photos on the server. */
+  function damageCloud(): void {
+    const [, data] = [...s3.objects].find(([key, one]) => key.includes('data/') && one.length > 300_000)!
+    data[1000] = data[1000]! ^ 1
+  }
+
+  it('are used if the backup turns out to be damaged, before anything is overwritten with it', async () => {
+    lab.prepareCloud()
+    lab.configure([lab.usb], {...lab.cloud, name: undefined})
+    await lab.run('backup', 'run')
+    const photo = fs.readFileSync(lab.at('photos/cat.jpg'))
+    damageCloud()
+    lab.write('photos/cat.jpg', 'today')
+    fs.renameSync(lab.at('usb'), lab.at('drawer'))
+    const failed = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
+    expect([failed.exitCode, fs.readFileSync(lab.at('photos/cat.jpg'), 'utf8')]).to.deep.equal([10, 'today'])
+    fs.renameSync(lab.at('drawer'), lab.at('usb'))
+    expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).exitCode).to.equal(0)
+    expect(fs.readFileSync(lab.at('photos/cat.jpg')).equals(photo)).to.equal(true)
+  })
+
+  it('are tried one after the other by a restore', async () => {
+    lab.prepareCloud()
+    lab.configure([lab.usb, lab.cloud, {name: 'attic', root: lab.at('attic')}])
+    await lab.run('backup', 'run')
+    for (const folder of ['main/photos', 'attic/photos']) lab.damage(folder)
+    const {exitCode, stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('restored'))
+    expect([exitCode, lab.difference(lab.at('restored'))], stderr).to.deep.equal([0, ''])
+    expect(stderr).to.contain('using the copy in usb')
+    fs.rmSync(lab.at('usb/photos'), {recursive: true})
+    damageCloud()
+    const failed = await lab.run('backup', 'restore', 'photos', '--from', 'cloud', '--to', lab.at('again'))
+    expect([failed.exitCode, fs.readdirSync(lab.at('again'))]).to.deep.equal([10, []])
+    expect(await lab.copies()).to.include({cloud: 'damaged'})
+  })
+
+  it('on a server are restored although those of another service there are damaged', async () => {
+    lab.prepareCloud()
+    lab.write('notes.txt', 'milk')
+    const services = ['photos', 'notes.txt'].map((name) => ({name, type: 'generic', backup_paths: [lab.at(name)]}))
+    lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: lab.at('main'), copies: [lab.cloud]}, services}))
+    await lab.run('backup', 'run', '--parallel', '1')
+    damageCloud()
+    expect((await lab.run('backup', 'verify', '--from', 'cloud')).exitCode).not.to.equal(0)
+    fs.rmSync(lab.at('main'), {recursive: true})
+    const {stderr} = await lab.run('backup', 'restore', 'notes.txt', '--to', lab.at('restored'))
+    expect(fs.readFileSync(path.join(lab.at('restored'), lab.at('notes.txt')), 'utf8'), stderr).to.equal('milk')
+  })
+
+  it('on a server that is seldom there are read completely within four weeks, too', async () => {
+    lab.prepareCloud()
+    lab.configure([lab.cloud], {schedule: 'yearly'})
+    const now = Date.now()
+    await lab.run('backup', 'run')
+    await lab.run('backup', 'verify', '--from', 'cloud')
+    expect(await lab.copies()).to.deep.equal({cloud: 'ok'})
+    damageCloud()
+    lab.now = () => now + 30 * 86_400_000
+    expect(await lab.copies()).to.deep.equal({cloud: 'damaged'})
+  })
+
   it('are tested by every fourth restore test', async () => {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
@@ -566,10 +627,34 @@ describe('copies', function () {
     await archives.stop()
   })
 
+  it('of guests come back while the storage of the backups is dead, and are not blamed for a full node', async () => {
+    const archives = new GuestArchiveLab(await startCluster())
+    const {cluster} = archives
+    const services = [{name: 'db', type: 'vm'}]
+    lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'nas', copies: [lab.usb]}, services}))
+    const run = (...argv: string[]) =>
+      cluster.run(['autopilot', ...argv, '--json'], {configDir: lab.home, env: {...archives.env, HOME: lab.home}})
+    lab.write('contents', randomBytes(3_000_000))
+    archives.fill(lab.at('contents'))
+    await run('backup', 'run')
+    const dead = {
+      status: 500,
+      path: '/nodes/*/storage/nas/**',
+      text: "storage 'nas' is not online",
+      times: 'always',
+    } as const
+    await cluster.simulator.faults.add({kind: 'fail', ...dead})
+    fs.writeFileSync(archives.at('pvesm'), `#!/bin/sh\necho "$2" >>${lab.at('asked')}; echo /sys/homelab/archive\n`)
+    expect((await run('backup', 'restore', 'db', '--yes')).exitCode).not.to.equal(0)
+    expect(fs.readFileSync(lab.at('asked'), 'utf8')).to.match(/^local:backup\//)
+    expect((await run('status', 'db')).json().copies[0]).to.include({state: 'ok'})
+    await archives.stop()
+  })
+
   it('of guests on a backup server come with its address and key in the recovery kit', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const key = '{"kdf":null,"data":"secret"}'
-    const cat = `#!/bin/sh\ntest "$1" = /etc/pve/priv/storage/vault.enc && echo '${key}'\n`
+    const cat = `#!/bin/sh\ncase $1 in */vault.enc) echo '${key}' ;; */vault.pw) echo secret ;; *) exit 1 ;; esac\n`
     fs.writeFileSync(archives.at('cat'), cat, {mode: 0o755})
     const run = (...argv: string[]) =>
       archives.cluster.run(argv, {configDir: lab.home, env: {...archives.env, HOME: lab.home}, stdin: 'secret'})
@@ -587,10 +672,21 @@ describe('copies', function () {
     expect(added.exitCode, added.stderr).to.equal(0)
     const services = [{name: 'db', type: 'vm'}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'vault'}, services}))
+    const storages = archives.cluster.simulator.world.store.of('storages')
+    const vault = storages.get('vault')!
+    storages.put('vault', {...vault, config: {...vault.config, 'encryption-key': 'aa:bb'}})
+    expect((await run('autopilot', 'backup', 'run')).exitCode).to.equal(0)
+    const isSafe = async () => (await run('autopilot', 'status', '--lost', 'home')).exitCode === 0
+    const isReminded = async () => (await run('autopilot', 'status')).stderr.includes('key of vault may be only on')
+    expect([await isSafe(), await isReminded()]).to.deep.equal([false, true])
     const {files, steps} = (await run('autopilot', 'recovery-kit', '--yes', '--json')).json()
-    expect(files.at(-1)).to.deep.equal({name: 'vault.enc', text: `${key}\n`})
+    expect([await isSafe(), await isReminded()]).to.deep.equal([true, false])
+    expect(files.slice(-2)).to.deep.equal([
+      {name: 'vault.pw', text: 'secret\n'},
+      {name: 'vault.enc', text: `${key}\n`},
+    ])
     expect(steps.map(({command}: {command: string}) => command)).to.include(
-      `homelab proxmox storage add pbs vault ${server.join(' ')} --encryption-key-file vault.enc`,
+      `homelab proxmox storage add pbs vault ${server.join(' ')} --encryption-key-file vault.enc --password-stdin <vault.pw`,
     )
     await archives.stop()
   })

@@ -409,6 +409,23 @@ describe('a damaged file in a restic repository', () => {
     expect(await isRestored(listed[0]!)).to.equal(false)
   })
 
+  it('is noticed at the next look if it is gone', async () => {
+    const memory = {isDamaged: false, remember() {}}
+    const store = () =>
+      new ResticStore(path.join(folder, 'restic'), undefined, programs, () => 'secret', systemClock, memory)
+    const isDamaged = async () => {
+      ;(await store().readChanged())._unsafeUnwrap()
+      return (await store().list(service([source])))._unsafeUnwrap()[0]?.isDamaged
+    }
+    fs.writeFileSync(path.join(source, 'kept'), kept)
+    const backup = await make(store(), 'aaaa')
+    // An index can be made again.
+    execFileSync('find', [path.join(folder, 'restic/index'), '-type', 'f', '-delete'])
+    expect([await isDamaged(), await isRestored(backup)]).to.deep.equal([false, true])
+    execFileSync('find', [path.join(folder, 'restic/data'), '-size', '+1M', '-delete'])
+    expect(await isDamaged()).to.equal(true)
+  })
+
   it('is taken out by a verification, so that the next backup can be restored', async () => {
     fs.writeFileSync(path.join(source, 'kept'), kept)
     const first = await make(open(), 'aaaa')
@@ -631,6 +648,43 @@ describe('archives of files', () => {
     const good = await make('seq 9999 | gzip', 'next')
     expect(lossesOf(good, [])).to.deep.equal([])
     expect(lossesOf(await make('seq 99 | gzip', 'last', [good]), [good]).join()).to.contain('app.sql.gz has only')
+  })
+
+  it('have dumps with a date in their name or folder as one part', async () => {
+    const source = path.join(folder, 'source')
+    fs.mkdirSync(source)
+    const earlier: ServiceBackup[] = []
+    const losses = async (day: string, command: string) => {
+      const pre = `day=${day}; rm -rf ${source}/*; mkdir ${source}/$day; ${command} | gzip >"${source}/$day/db-$(echo $day).sql.gz"`
+      const made = (await store.make(service([source], {pre}), {run: day, accept: false, earlier}))._unsafeUnwrap()
+      const found = lossesOf(made, earlier).filter((loss) => loss.includes('*'))
+      if (found.length === 0) earlier.unshift(made)
+      return found.join()
+    }
+    expect(await losses('2026-01-01', 'true')).to.equal(`${source}/*/db-*.sql.gz is empty`)
+    for (const day of ['2026-01-02', '2026-01-03', '2026-01-04']) expect(await losses(day, 'seq 9999')).to.equal('')
+    expect(earlier[0]?.parts?.map(({name}) => name)).to.deep.equal([source, `${source}/*/db-*.sql.gz`])
+    expect(await losses('2026-01-05', 'seq 99')).to.contain('db-*.sql.gz has only')
+  })
+
+  it('have the copy of a database whatever is excluded', async () => {
+    const source = path.join(folder, 'source')
+    fs.mkdirSync(source)
+    execFileSync('sqlite3', [`${source}/db.sqlite3`, 'create table a (b)'])
+    const vault = service([source], {sqlite: 'db.sqlite3', exclude: ['var', 'homelab-2*', '1']})
+    const {parts} = (await store.make(vault, {run: RUN, accept: false}))._unsafeUnwrap()
+    expect(parts?.find(({name}) => name === `${source}/db.sqlite3`)).to.include({files: 1})
+  })
+
+  it('name what else is in the folder for backups, and a dump that is excluded', async () => {
+    for (const name of ['backups/phone', 'scratch']) fs.mkdirSync(path.join(folder, name), {recursive: true})
+    fs.writeFileSync(path.join(folder, 'photo'), 'photo')
+    const all = service([folder], {pre: `echo data >${folder}/scratch/db.sql`, exclude: ['scratch']})
+    for (const run of [RUN, 'next']) {
+      const {parts = []} = (await store.make(all, {run, accept: false}))._unsafeUnwrap()
+      const leftOut = parts.flatMap((part) => (part.leftOut === undefined ? [] : path.relative(folder, part.name)))
+      expect(leftOut).to.deep.equal(['scratch/db.sql', 'backups/phone'])
+    }
   })
 
   it('are found after their service and its folder were renamed, and beside a damaged manifest', async () => {

@@ -14,7 +14,16 @@ import {filesOf} from '../services/list.js'
 import {addressOf, failureOfProgram, type Programs} from '../programs/program.js'
 import {openFolder} from '../state/regular-file.js'
 import {TarListing, unpackingProgram} from '../programs/tar.js'
-import {backupFrom, changed, idOf, manifestsIn, manifestText, type Manifest, type StoredManifest} from './manifest.js'
+import {
+  backupFrom,
+  changed,
+  idOf,
+  manifestsIn,
+  manifestText,
+  partsFrom,
+  type Manifest,
+  type StoredManifest,
+} from './manifest.js'
 import {decompress, drained} from './packing.js'
 import {readSealed, sealOf, type Seal} from './sealed-file.js'
 import type {SigningKey} from './signing.js'
@@ -40,7 +49,7 @@ export class ArchiveStore implements FileStore {
 
   async make(
     service: ServiceSettings,
-    {backupFolders = [], earlier, isOurs = () => false, others, run}: MakeOptions,
+    {backupFolders = [], counts, earlier, isOurs = () => false, others, run}: MakeOptions,
   ): Promise<Result<ServiceBackup, Failure>> {
     const isOver = (one: string): boolean => one === run || isOurs(one)
     const known = this.#manifests(service).find(
@@ -63,9 +72,11 @@ export class ArchiveStore implements FileStore {
           }
         })
         if (written.isErr()) return err(written.error)
+        const {parts = [], sizeBytes} = written.value
         const manifest: Manifest = {
           ...{version: 1, service: service.name, run, computer: os.hostname(), createdAt: created.toISOString()},
           ...{host: addressOf(service.host), ...written.value, compression: this.settings.compression},
+          ...defined({counts: counts?.({parts: partsFrom(parts), sizeBytes})}),
         }
         const read = await this.#unpack(path.join(folder, `${manifest.archive}${UNFINISHED}`), manifest, drained)
         if (read.isErr()) return err(read.error)

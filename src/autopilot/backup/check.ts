@@ -285,8 +285,9 @@ export class BackupCheck {
 }
 
 /** Returns the state of a backup of which nothing is recorded. */
-export function stateOf({isDamaged, trust}: ServiceBackup): BackupState {
-  return trust === 'changed' || isDamaged === true ? 'damaged' : trust === 'unsigned' ? 'unknown' : 'verified'
+export function stateOf({counts, isDamaged, trust}: ServiceBackup): BackupState {
+  if (trust === 'changed' || isDamaged === true) return 'damaged'
+  return counts === false ? 'unverified' : trust === 'unsigned' ? 'unknown' : 'verified'
 }
 
 function originOf({host: at}: ServiceSettings, {computer, host, trust}: ServiceBackup): string {

@@ -13,14 +13,16 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 export async function backupStorage(
   pve: Pve,
   settings: BackupSettings,
-  {node}: Pick<Guest, 'node'>,
+  guest: Pick<Guest, 'node'> | undefined,
 ): Promise<Result<string, Failure>> {
+  const node = guest?.node ?? ''
   const {nodePaths, path, root, server, storage} = settings
   if (server === undefined && path === undefined && storage !== undefined && nodePaths[node] === undefined)
     return ok(storage)
   return (await pve.repository(StorageRepository).list()).andThen((all) => {
     const usable = all.filter(
-      ({content, enabled, nodes}) => content.includes('backup') && enabled && (nodes?.includes(node) ?? true),
+      ({content, enabled, nodes}) =>
+        content.includes('backup') && enabled && (!guest || (nodes?.includes(node) ?? true)),
     )
     const withPath = (wanted: string | undefined): StorageDefinition | undefined =>
       wanted === undefined ? undefined : usable.find(({options}) => trimmed(options['path']) === trimmed(wanted))

@@ -1,5 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {madeAt} from '../../domain/backup/coverage.js'
+import {parseSavedConfig} from '../../domain/backup/saved-config.js'
+import {identityOf} from '../settings/known-guest.js'
 import {markOf, runIn} from '../../domain/backup/autopilot-mark.js'
 import type {OtherBackup, ServiceBackup} from '../settings/run.js'
 import {guestSelector, type BackupSettings, type ServiceSettings} from '../settings/settings.js'
@@ -10,6 +11,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
+import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupChangeService} from '../../services/backup/change.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
 import {BackupRunService} from '../../services/backup/run.js'
@@ -189,8 +191,10 @@ export class GuestBackups extends Service implements BackupStore {
     const [, name] = /^(\S+) \(homelab /.exec(last?.notes ?? '') ?? []
     if (last === undefined || name === undefined || name === guest.name) return ok(undefined)
     const config = (await this.guests.config(guest)).unwrapOr({} as Record<string, unknown>)
-    // A VM that is older than its last backup was renamed. Containers do not know when they were made.
-    if (guest.type === 'qemu' && madeAt(config) < Date.parse(last.time)) return ok(undefined)
+    const saved = (await this.pve.repository(BackupRepository).config(last.node, last.volume)).unwrapOr('')
+    // Only its identity tells a renamed guest from another one: a clone is as old as its template.
+    const identity = identityOf(guest.type, config)
+    if (identity !== '' && identity === identityOf(guest.type, parseSavedConfig(saved).values)) return ok(undefined)
     return fail('conflict', `VMID ${service.vmid} of ${service.name} was ${name}, and is ${guestLabel(guest)} now`, {
       hint: `Correct the VMID in the autopilot file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
     })
@@ -218,19 +222,23 @@ export class GuestBackups extends Service implements BackupStore {
   }
 
   /**
-   * Lists the backups of a guest on its storage; if the guest was deleted, all backups on all storages. Fails if a storage cannot
+   * Lists the backups of a guest on its storage; if the guest was deleted, all backups on all storages, or on that of its copies. Fails if a storage cannot
    * be listed, because its backups would otherwise seem to be missing.
    */
   private async volumes(service: ServiceSettings): Promise<Result<readonly Backup[], Failure>> {
     const guest = await this.guest(service)
     const isGone = guest.isErr() && guest.error.kind === 'not-found'
     if (guest.isErr() && !isGone) return err(guest.error)
-    const storage = guest.isErr() ? ok(undefined) : await this.storageOf(service, guest.value)
+    const storage = guest.isOk()
+      ? await this.storageOf(service, guest.value)
+      : this.isCopy
+        ? await backupStorage(this.pve, this.settings, undefined)
+        : ok(undefined)
     if (storage.isErr()) return err(storage.error)
-    const listed =
-      guest.isErr() || storage.value === undefined
-        ? await this.inventory.list()
-        : await this.inventory.list({storages: [storage.value]}, [guest.value])
+    const listed = await this.inventory.list(
+      storage.value === undefined ? {} : {storages: [storage.value]},
+      guest.isOk() ? [guest.value] : undefined,
+    )
     return listed.andThen(({backups, unseen}) => {
       const [hidden] = unseen
       return hidden === undefined

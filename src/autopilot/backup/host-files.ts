@@ -147,7 +147,7 @@ export async function hostFiles(
   const paths = found.value
   const excluded = backupsAmong(paths, backupFolders, service)
   if (excluded.isErr()) return err(excluded.error)
-  const parts = await withInnerParts(service, paths, programs, circumstances)
+  const parts = await withInnerParts(service, paths, programs, {...circumstances, backupFolders})
   if (parts.isErr()) return err(parts.error)
   const isNode = paths.includes(DATABASE)
   const database = isNode ? path.basename(DATABASE) : service.sqlite
@@ -194,7 +194,7 @@ async function filesWithDatabases(
   const withLogs = (files: readonly string[]): string[] => files.flatMap((one) => [one, `${one}-journal`, `${one}-wal`])
   const originals = [...withLogs(databases.value), ...databases.value.map((one) => `${one}-shm`)]
   const others = paths.filter((one) => !originals.includes(one))
-  const packing = packingProgram({...service, paths: [...others, ...withLogs(copies)]}, [
+  const packing = packingProgram({...service, paths: others, always: withLogs(copies)}, [
     ...excludedPaths,
     ...originals,
   ])
@@ -204,7 +204,7 @@ async function filesWithDatabases(
   })
   return ok({
     ...{warnings: [], cleanUp, program: {...packing, args: [...renames, ...packing.args]}},
-    parts: {...parts, inner: [...(parts.inner ?? []), ...databases.value]},
+    parts: {...parts, roots: [...parts.roots, ...databases.value]},
   })
 }
 

@@ -40,6 +40,7 @@ const manifestSchema = z.object({
   volume: z.optional(z.string()),
   warnings: z.optional(z.array(z.string())),
   parts: z.optional(partsSchema),
+  counts: z.optional(z.boolean()),
 })
 export type Manifest = z.infer<typeof manifestSchema>
 
@@ -76,10 +77,10 @@ export function idOf({archive}: Pick<Manifest, 'archive'>): string {
 
 /** Uses the present name of the service, which may have been renamed since the backup. */
 export function backupFrom({name}: ServiceSettings, manifest: StoredManifest): ServiceBackup {
-  const {computer, createdAt, host, parts, run, sha256, sizeBytes, trust, volume, warnings = []} = manifest
+  const {computer, counts, createdAt, host, parts, run, sha256, sizeBytes, trust, volume, warnings = []} = manifest
   return {
     ...{id: idOf(manifest), service: name, run, time: Date.parse(createdAt), sizeBytes, checksum: sha256, trust},
-    ...defined({computer, host, volume, parts: parts && partsFrom(parts)}),
+    ...defined({computer, counts, host, volume, parts: parts && partsFrom(parts)}),
     ...(warnings.length > 0 && {warnings}),
   }
 }

@@ -125,6 +125,7 @@ export function foreignFile(service: ServiceSettings, file: string): Failure {
     hint:
       filesOf(service).foreignHint?.(service) ??
       'The backup may have been tampered with, or backup_paths were different then. To look at it: --to DIR',
+    details: {reason: 'foreign-file'},
   })
 }
 

@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
@@ -6,11 +7,13 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {makePlan, type Plan, type TaskResult} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
+import type {Programs} from '../programs/program.js'
 import type {ServiceFiles} from '../services/kind.js'
 import {disksOf} from '../services/inner-parts.js'
 import {filesOf} from '../services/list.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {BackupCheck, UNSIGNED, type FoundBackup} from './check.js'
+import {unlockFiles} from './host-files.js'
 import {restorableRoots} from './places.js'
 import {BackupStores} from './stores.js'
 
@@ -100,11 +103,14 @@ export class FileRestore {
     const ready = await beforeRestore?.(service, programs)
     if (ready?.isErr() === true) return ready
     if (target !== undefined) fs.mkdirSync(target, {recursive: true, mode: 0o700})
+    const wasEmpty = target !== undefined && fs.readdirSync(target).length === 0
     const stored = await store.value.restore(service, backup, target)
     if (stored.isErr() && stored.error.kind === 'check-failed') {
-      // In place, the files may also be refused because the service has other folders now.
-      const kind = target === undefined ? 'task-failed' : 'check-failed'
+      // The files may also be refused because the service has other folders now.
+      const kind = stored.error.details?.['reason'] === 'foreign-file' ? 'task-failed' : 'check-failed'
       await this.autopilot.part(BackupCheck).judge(service, backup, {...stored.error, kind})
+      // Nobody can tell which of these files are right.
+      if (wasEmpty) await emptyOut(target, programs)
     }
 
     // A backup is read completely before anything is changed.
@@ -120,6 +126,12 @@ export class FileRestore {
 
     return restored.isErr() ? restored : ((await afterRestore?.(service, programs)) ?? ok())
   }
+}
+
+/** The folder itself stays, because a disk may be mounted there. */
+async function emptyOut(folder: string, programs: Programs): Promise<void> {
+  await unlockFiles(folder, programs)
+  for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
 }
 
 function isEmptyOrNew(target: string): Result<void, Failure> {

@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {leftOutText, lossesOf, replacedParts} from '../settings/parts.js'
-import type {BackupPart, ServiceBackup} from '../settings/run.js'
+import type {BackupPart, Contents, ServiceBackup} from '../settings/run.js'
 import {isGuestService} from '../services/list.js'
 import {backupFolders, isForeign, isRunOfOtherFile, placeOfFiles, sharingFiles} from './places.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -13,7 +13,7 @@ import {BackupCheck} from './check.js'
 import {BackupStores} from './stores.js'
 import {POST_FAILED, removeLeftovers} from './host-files.js'
 import {failureText, ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
-import type {KnownBackup, ServiceStep} from '../state/state.js'
+import {CHANGED, type KnownBackup, type ServiceStep} from '../state/state.js'
 
 export interface BackupOptions extends RunOptions {
   /** Accepts changes that look like mistakes, e.g. an empty backup folder. */
@@ -94,9 +94,12 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     const others = settings.services.filter(({name}) => name !== service.name)
     const isGone = !accept && (await this.isNewestGone(service, store.value))
     const folders = isGuestService(service) ? [] : await answering(backupFolders(settings))
-    const options = {run, accept, backupFolders: folders, earlier, isOurs, onTask, others}
+    const missingIn = (backup: Contents): string[] =>
+      accept ? [] : [...lossesOf(backup, earlier), ...replacedParts(backup, earlier, service.paths.length > 0)]
+    const counts = (backup: Contents): boolean => missingIn(backup).length === 0
+    const options = {run, accept, backupFolders: folders, counts, earlier, isOurs, onTask, others}
     const made = await store.value.make(service, options)
-    const verified = made.andThen((backup) => plausible(service, backup, accept ? undefined : earlier))
+    const verified = made.andThen((backup) => plausible(backup, missingIn(backup)))
     const problem = verified.isErr() ? verified.error.message : undefined
     if (made.isOk()) state.putBackup(made.value, problem === undefined ? 'verified' : 'unverified', problem)
     if (verified.isErr()) return err(verified.error)
@@ -138,8 +141,9 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     const isLost = !state.backups(service.name).some((backup) => isOwn(backup))
     const own = isLost ? (await store.list(service)).unwrapOr([]).filter((backup) => isOwn(backup)) : []
     if (own.length > 0) this.autopilot.part(BackupCheck).record(service, own)
-    // What was in a backup that was damaged later is still known.
-    const isKnown = ({parts, state: is}: KnownBackup): boolean => is === 'verified' || (is === 'damaged' && !!parts)
+    // What was in a backup that was damaged or written to later is still known.
+    const isKnown = ({parts, state: is, trace}: KnownBackup): boolean =>
+      is === 'verified' || trace === CHANGED || (is === 'damaged' && !!parts)
     return state.backups(service.name).filter((backup) => isKnown(backup))
   }
 
@@ -230,18 +234,9 @@ function deletedBefore(name: string, backup: string): Failure {
   })
 }
 
-/**
- * Fails if a backup is much smaller than earlier ones: if the disk with the files is not mounted, the backup is valid but empty.
- * @param earlier undefined to accept any
- */
-function plausible(
-  {paths}: ServiceSettings,
-  backup: ServiceBackup,
-  earlier: readonly ServiceBackup[] | undefined,
-): Result<ServiceBackup, Failure> {
+/** Fails if much is missing in a backup: if the disk with the files is not mounted, the backup is valid but empty. */
+function plausible(backup: ServiceBackup, losses: readonly string[]): Result<ServiceBackup, Failure> {
   const {id, service, sizeBytes} = backup
-  const losses =
-    earlier === undefined ? [] : [...lossesOf(backup, earlier), ...replacedParts(backup, earlier, paths.length > 0)]
   if (losses.length === 0) return ok(backup)
   const leftOut = backup.parts?.filter((part) => part.leftOut !== undefined).map((part) => leftOutText(part)) ?? []
   return err(

@@ -107,7 +107,7 @@ export class BackupStores {
     const {state} = this.autopilot
     const {accept, verb} = this.accepting(backup)
     const key = `restic ${createHash('sha256').update(repository).digest('hex')}`
-    const [damage, read] = [`${key} damaged`, `${key} read`]
+    const [damage, read, files, day] = [`${key} damaged`, `${key} read`, `${key} files`, `${key} day`]
     const isHere = path.isAbsolute(repository)
     return {
       verb,
@@ -118,6 +118,18 @@ export class BackupStores {
       },
       set readUntil(value) {
         if (value !== undefined) state.setLastTime(read, value)
+      },
+      get fileCount() {
+        return state.lastTime(files)
+      },
+      set fileCount(value) {
+        if (value !== undefined) state.setLastTime(files, value)
+      },
+      get readDay() {
+        return state.lastTime(day)
+      },
+      set readDay(value) {
+        if (value !== undefined) state.setLastTime(day, value)
       },
       get isDamaged() {
         return state.rootId(damage) === 'yes'

@@ -35,3 +35,8 @@ export function isExternal(check: HealthCheck): boolean {
 export function insideCheck(check: HealthCheck): InsideCheck | undefined {
   return kindOf(check).inside?.(check)
 }
+
+/** True if a check can test a restored Compose project: others would see the original. */
+export function isProjectCheck({type}: HealthCheck): boolean {
+  return type === 'http' || type === 'tcp'
+}

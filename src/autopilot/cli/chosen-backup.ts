@@ -1,12 +1,20 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
+import {ok, type Result} from 'neverthrow'
 import {carryOut, type ChangeFlags} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import type {Autopilot} from '../autopilot.js'
 import type {FoundBackup} from '../backup/check.js'
+import {GuestArchives} from '../copies/guests.js'
+import {planGuestRestore} from '../backup/restore-guest.js'
+import {restoreSteps, restoredText} from '../../cli/backup/restore-text.js'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {guestLabel, nameOf} from '../../domain/guest.js'
+import {RestoreRuns} from '../backup/restore-runs.js'
 import {ChosenFiles} from '../copies/chosen-files.js'
 import {CopyChoice, doubtsAbout} from '../copies/choice.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -34,13 +42,38 @@ export async function chosenBackup(
   command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-  {backup: id, before, from}: Chosen,
+  flags: Chosen,
 ): Promise<FoundBackup> {
-  const now = autopilot.timing.now()
-  const wanted = {before: before === undefined ? undefined : momentAt(before, now).getTime(), id, from}
-  const backup = await command.unwrap(autopilot.part(CopyChoice).choose(service, defined(wanted)))
-  for (const doubt of doubtsAbout(backup, now, from)) await command.warning(doubt)
+  const backup = await command.unwrap(choose(autopilot, service, flags))
+  for (const doubt of doubtsAbout(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
   return backup
+}
+
+function choose(autopilot: Autopilot, service: ServiceSettings, {backup: id, before, from}: Chosen) {
+  const latest = before === undefined ? undefined : momentAt(before, autopilot.timing.now()).getTime()
+  return autopilot.part(CopyChoice).choose(service, defined({before: latest, id, from}))
+}
+
+/**
+ * Uses a backup, and if that turns out to be damaged, its copies, one after the other. An older backup is never taken instead
+ * without a new command.
+ */
+export async function withCopies<T>(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  {backup, flags, service}: {readonly service: ServiceSettings; readonly backup: FoundBackup; readonly flags: Chosen},
+  use: (backup: FoundBackup) => PromiseLike<Result<T, Failure>>,
+): Promise<Result<T, Failure>> {
+  const tried = new Set<string | undefined>()
+  for (let one = backup; ;) {
+    tried.add(one.place)
+    const used = await use(one)
+    if (used.isOk() || used.error.kind !== 'check-failed') return used
+    const next = (await choose(autopilot, service, flags)).unwrapOr(undefined)
+    if (next?.run !== backup.run || tried.has(next.place) || next.state !== 'verified') return used
+    await command.warning(`${one.place ?? one.id}: ${used.error.message}; using the copy in ${next.place}`)
+    one = next
+  }
 }
 
 /** Restores one file or folder of a backup. */
@@ -60,4 +93,44 @@ export async function restorePath(
     progress: `restore ${wanted}`,
     nameKey: 'target',
   })
+}
+
+/** Restores a VM or container. A copy that is not on a storage is brought back to the cluster for that. */
+export async function restoreGuest(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: FoundBackup,
+  flags: ChangeFlags & Chosen & {readonly as?: string | undefined; readonly 'in-place': boolean},
+): Promise<object> {
+  const choice = {inPlace: flags['in-place'], ...defined({as: flags.as})}
+  const isAway = parseBackupVolume(backup.id) === undefined
+  if (isAway && flags['dry-run'])
+    return command.present(choice, {text: `would bring ${backup.volume} back to the cluster, and restore it`})
+  if (isAway) command.progress.start(`bring ${backup.volume} back to the cluster`)
+  const {id, isBrought} = await command.unwrap(
+    withCopies(command, autopilot, {service, backup, flags}, async (one) =>
+      parseBackupVolume(one.id) === undefined
+        ? (await autopilot.part(GuestArchives).bringBack(service, one)).map((volume) => ({
+            id: volume,
+            isBrought: true,
+          }))
+        : ok({id: one.id, isBrought: false}),
+    ),
+  )
+  const plan = await command.unwrap(planGuestRestore(await command.unwrap(autopilot.cluster()), service, id, choice))
+  const recorded = autopilot.part(RestoreRuns).recorded(plan, service, {...choice, from: {...backup, id}})
+  const {target} = plan.prepared
+  const restored = await carryOut(command, recorded, flags, {
+    planned: () => restoreSteps(plan.prepared),
+    done: restoredText,
+    progress: `restore ${id}`,
+    ...(target !== undefined && {question: `Overwrite ${guestLabel(target)}?`, answer: nameOf(target)}),
+  })
+  // After a failure it stays, so that the restore can be continued.
+  const left = isBrought
+    ? (await autopilot.part(GuestArchives).remove(id)).map(() => undefined).unwrapOr(id)
+    : undefined
+  if (left !== undefined) await command.warning(`${left} is not needed any more, but could not be deleted`)
+  return restored
 }

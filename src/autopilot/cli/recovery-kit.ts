@@ -36,6 +36,8 @@ export interface Kit {
   readonly files: readonly KitFile[]
   /** Commands in their order, each with its purpose. */
   readonly steps: readonly {readonly why: string; readonly command: string}[]
+  /** The fingerprints of the encryption keys among the files, by their storage. */
+  readonly keys: Readonly<Record<string, string>>
   /** What is needed as well, but could not be read. */
   readonly missing: readonly string[]
 }
@@ -58,7 +60,7 @@ export async function recoveryKit(
     server === undefined ? [] : {name, target_server: server.server, target_datastore: server.datastore},
   )
   const hasGuests = cluster !== undefined && stored.some((service) => isGuestService(service))
-  const storages = hasGuests ? await storagesInKit(autopilot) : {files: [], missing: [], steps: []}
+  const storages = hasGuests ? await storagesInKit(autopilot) : {files: [], keys: {}, missing: [], steps: []}
   const ssh = await sshInKit(places, autopilot.programs)
   const document = new Document({
     backup: {
@@ -84,7 +86,8 @@ export async function recoveryKit(
       ...storages.files,
       ...ssh.files,
     ],
-    missing: storages.missing,
+    keys: storages.keys,
+    missing: [...storages.missing, ...ssh.missing],
     steps: [
       ...(hasGuests
         ? [{why: 'Log in to the cluster', command: shellLine(['homelab', 'auth', 'login', ...cluster.endpoints])}]
@@ -180,7 +183,16 @@ export function protectOutput(): void {
 
 export const PRIVATE = 'Keep it in another building than your computers. Anyone who has it can read your backups.'
 
-export function kitMarkdown({at, computer, files, places, steps}: Kit): string {
+/** Returns the paragraphs at the end of the page. */
+export function lastWords(missing: readonly string[]): string[] {
+  return [
+    'The newest backup is taken from the nearest place that has it. To choose one, add e.g. --from cloud.',
+    `For a service that is newer than this page, add it to ${FILE}: {name: NAME, type: generic, backup: false}, or with type vm or lxc.`,
+    ...missing.map((one) => `This page lacks ${one}.`),
+  ]
+}
+
+export function kitMarkdown({at, computer, files, missing, places, steps}: Kit): string {
   return [
     `# Recovery kit of ${computer}`,
     `Made on ${at.slice(0, 10)}. ${PRIVATE}`,
@@ -191,6 +203,6 @@ export function kitMarkdown({at, computer, files, places, steps}: Kit): string {
     ...files.flatMap(({name, text}) => [`\`${name}\`:`, `\`\`\`\n${text.trimEnd()}\n\`\`\``]),
     'Then run, in this folder:',
     steps.map(({command, why}, index) => `${index + 1}. ${why}: \`${command}\``).join('\n'),
-    'The newest backup is taken from the nearest place that has it. To choose one, add e.g. `--from cloud`.',
+    ...lastWords(missing),
   ].join('\n\n')
 }

@@ -1,5 +1,5 @@
 import encodeQr from 'qr'
-import type {Kit} from './recovery-kit.js'
+import {lastWords, type Kit} from './recovery-kit.js'
 
 /** Bytes in one code, few enough that a phone can read it from paper. */
 const MOST_BYTES = 900
@@ -8,7 +8,7 @@ const escaped = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 
 /** Returns the recovery kit as a page for the printer. Phones can read its files as QR codes, which saves typing passwords. */
-export function kitPage({at, computer, files, places, steps}: Kit, introduction: string): string {
+export function kitPage({at, computer, files, missing, places, steps}: Kit, introduction: string): string {
   const codes = files.flatMap(({name, text}) => {
     const parts = partsOf(text)
     return parts.map((part, index) => {
@@ -37,7 +37,9 @@ ${files.map(({name, text}) => `<p><code>${escaped(name)}</code>:</p><pre>${escap
 ${codes.join('\n')}
 <p>Then run, in this folder:</p>
 <ol>${steps.map(({command, why}) => `<li>${escaped(why)}: <code>${escaped(command)}</code></li>`).join('')}</ol>
-<p>Each backup is taken from the first place that works. To choose one, add e.g. <code>--from cloud</code>.</p>
+${lastWords(missing)
+  .map((text) => `<p>${escaped(text)}</p>`)
+  .join('\n')}
 </html>
 `
 }

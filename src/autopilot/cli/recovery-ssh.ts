@@ -1,14 +1,22 @@
+import os from 'node:os'
+import path from 'node:path'
+import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
+import {smallText} from '../copies/passwords.js'
 import type {Programs} from '../programs/program.js'
 import type {BackupSettings} from '../settings/settings.js'
 
 const FILE = 'ssh-config'
+const HOSTS = 'ssh-known-hosts'
+/** The keys that ssh offers to every host. They open much more than the backups, so they are not put on paper. */
+const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
 /** `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab` */
 const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
 
 interface SshInKit {
   readonly files: readonly {readonly name: string; readonly text: string}[]
   readonly steps: readonly {readonly why: string; readonly command: string}[]
+  readonly missing: readonly string[]
 }
 
 /** Returns how a new computer can log in to the repositories that are reached by SSH, with what only the settings of SSH here say. */
@@ -19,40 +27,72 @@ export async function sshInKit(
   const found = await Promise.all(
     places.map(async ({backup, name}) => {
       const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
-      if (login === undefined) return {settings: [], steps: []}
+      if (login === undefined) return []
       const port = isUrl ? typed : undefined
       const words = [...(port === undefined ? [] : ['-p', port]), login]
-      const known = {...{hostname: host.replaceAll(/[[\]]/g, ''), port: port ?? '22'}, ...(user && {user})}
-      const own = await settingsOf(words, known, programs)
+      const known: Record<string, string> = {
+        hostname: host.replaceAll(/[[\]]/g, ''),
+        port: port ?? '22',
+        ...(user && {user}),
+      }
+      const valuesOf = await settingsOf(words, programs)
+      const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
+        valuesOf(key).flatMap((value) => (value === known[key] ? [] : `${key} ${value}`)),
+      )
+      const [text] = valuesOf('identityfile').flatMap((file) =>
+        GENERAL_KEY.test(file) ? [] : (smallText(atHome(file)) ?? []),
+      )
+      const key = text === undefined ? undefined : {name: `${name}.key`, text}
+      if (key !== undefined) own.push(`identityfile ~/.ssh/${key.name}`)
       return {
-        settings: own.length === 0 ? [] : [`Host ${known.hostname}`, ...own.map((line) => `  ${line}`)],
-        steps: [{why: `Let this computer log in to ${name}`, command: shellLine(['ssh-copy-id', ...words])}],
+        ...{key, hosts: await hostKeys(valuesOf, programs)},
+        settings: own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)],
+        step: {
+          why: `Let this computer log in to ${name}`,
+          command: key ? `install -D -m 600 ${key.name} ~/.ssh/${key.name}` : shellLine(['ssh-copy-id', ...words]),
+        },
+        missing: key
+          ? []
+          : `an SSH key for ${name}: without a password there, its owner has to accept a new key. To print one, give ${host} a key of its own: IdentityFile in ~/.ssh/config`,
       }
     }),
   )
-  const lines = found.flatMap(({settings}) => settings)
-  const add = {why: 'Know the hosts', command: `install -d -m 700 ~/.ssh && cat ${FILE} >>~/.ssh/config`}
+  const all = found.flat()
+  const added = [
+    {name: FILE, why: 'Know the hosts', to: 'config', lines: all.flatMap(({settings}) => settings)},
+    {name: HOSTS, why: 'Recognise the hosts', to: 'known_hosts', lines: all.flatMap(({hosts}) => hosts)},
+  ].filter(({lines}) => lines.length > 0)
   return {
-    files: lines.length === 0 ? [] : [{name: FILE, text: `${lines.join('\n')}\n`}],
-    steps: [...(lines.length === 0 ? [] : [add]), ...found.flatMap(({steps}) => steps)],
+    files: [
+      ...added.map(({lines, name}) => ({name, text: `${lines.join('\n')}\n`})),
+      ...all.flatMap(({key}) => key ?? []),
+    ],
+    steps: [
+      ...added.map(({name, to, why}) => ({why, command: `install -d -m 700 ~/.ssh && cat ${name} >>~/.ssh/${to}`})),
+      ...all.map(({step}) => step),
+    ],
+    missing: all.flatMap(({missing}) => missing),
   }
 }
 
-/** Returns the settings of SSH for a host that its address does not say. */
-async function settingsOf(
-  words: readonly string[],
-  known: Readonly<Record<string, string>>,
-  programs: Programs,
-): Promise<readonly string[]> {
-  const printed = await programs.run({
-    command: 'ssh',
-    args: ['-G', ...words.map((one) => one.replaceAll(/[[\]]/g, ''))],
-  })
-  return printed
-    .unwrapOr('')
-    .split('\n')
-    .filter((line) => {
-      const [, name = '', value] = /^(hostname|port|proxyjump|user) (.+)$/.exec(line) ?? []
-      return value !== undefined && value !== known[name]
-    })
+type SshSettings = (key: string) => string[]
+
+/** Returns the settings of SSH for a host. */
+async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
+  const args = ['-G', '-T', ...words.map((one) => one.replaceAll(/[[\]]/g, ''))]
+  const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
+  return (key) => lines.flatMap((line) => (line.startsWith(`${key} `) ? line.slice(key.length + 1) : []))
 }
+
+/** Returns the lines of known_hosts by which this computer recognises a host. */
+async function hostKeys(valuesOf: SshSettings, programs: Programs): Promise<string[]> {
+  const [[host = ''], [port], [files = '']] = [valuesOf('hostname'), valuesOf('port'), valuesOf('userknownhostsfile')]
+  const [name = port === '22' ? host : `[${host}]:${port}`] = valuesOf('hostkeyalias')
+  const args = ['-F', name, '-f', atHome(files.split(' ')[0] ?? '')]
+  const found = await programs.run({command: 'ssh-keygen', args})
+  return trimmedLines(found.unwrapOr('')).filter((line) => !line.startsWith('#'))
+}
+
+/** ssh takes the home folder from the account, not from HOME. */
+const atHome = (file: string): string =>
+  file.startsWith('~/') ? path.join(os.userInfo().homedir, file.slice(2)) : file

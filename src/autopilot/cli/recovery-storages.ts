@@ -1,8 +1,7 @@
 import {err} from 'neverthrow'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {NodeSshService} from '../../services/node/ssh.js'
-import type {StorageDefinition} from '../../domain/storage/definition.js'
-import {shellLine} from '../../domain/text/shell-words.js'
+import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import type {Pve} from '../../repositories/pve.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import type {Autopilot} from '../autopilot.js'
@@ -12,13 +11,15 @@ import {asRoot} from '../programs/guest-programs.js'
 const OPTIONS = [
   ...['server', 'port', 'datastore', 'namespace', 'export', 'share', 'subdir', 'domain', 'username', 'fingerprint'],
 ] as const
-/** $1: the file with the encryption key */
+/** $1: the file with a key or password */
 const PRINT = 'cat "$1" 2>/dev/null || test ! -e "$1"'
 
 interface StoragesInKit {
   readonly files: readonly {readonly name: string; readonly text: string}[]
   readonly steps: readonly {readonly why: string; readonly command: string}[]
-  /** Keys that could not be read. */
+  /** The fingerprints of the encryption keys among the files, by their storage. */
+  readonly keys: Readonly<Record<string, string>>
+  /** Keys and passwords that could not be read. */
   readonly missing: readonly string[]
 }
 
@@ -26,53 +27,59 @@ interface StoragesInKit {
 export async function storagesInKit(autopilot: Autopilot): Promise<StoragesInKit> {
   const pve = await autopilot.cluster()
   const all = pve.isErr() ? err(pve.error) : await pve.value.repository(StorageRepository).list()
-  if (all.isErr()) return {files: [], steps: [], missing: [`the storages of the cluster: ${all.error.message}`]}
+  if (all.isErr())
+    return {files: [], keys: {}, steps: [], missing: [`the storages of the cluster: ${all.error.message}`]}
   const used = all.value.filter(({content, options}) => content.includes('backup') && options['server'] !== undefined)
   const found = await Promise.all(
     used.map(async (storage) => {
-      const key = storage.type === 'pbs' ? await keyOf(autopilot, pve._unsafeUnwrap(), storage) : ''
-      const file = `${storage.storage}.enc`
+      const {options, storage: name, type} = storage
+      const read = async (end: string) =>
+        type === 'pbs' ? readOnNode(autopilot, pve._unsafeUnwrap(), placeOf(name, end)) : ''
+      const [password, saved] = [await read('pw'), await read('enc')]
+      const key = saved ?? (options['encryption-key'] === undefined ? '' : undefined)
+      const secrets = [
+        {what: 'password', end: 'pw', text: password},
+        {what: 'encryption key', end: 'enc', text: key},
+      ]
+      const flags = OPTIONS.flatMap((one) => (options[one] === undefined ? [] : [`--${one}`, String(options[one])]))
+      const command = shellLine([
+        ...['homelab', 'proxmox', 'storage', 'add', type, name, ...flags],
+        ...(type === 'pbs' ? [] : ['--content', 'backup']),
+        ...(key === '' ? [] : ['--encryption-key-file', `${name}.enc`]),
+      ])
       return {
-        files: key ? [{name: file, text: key}] : [],
-        missing:
-          key === undefined
-            ? [`the encryption key of ${storage.storage}: copy ${placeOfKey(storage)} from a node`]
-            : [],
-        steps: [
-          {why: `Add the storage ${storage.storage}`, command: commandFor(storage, key === '' ? undefined : file)},
-        ],
+        files: secrets.flatMap(({end, text}) => (text ? {name: `${name}.${end}`, text} : [])),
+        keys: key ? [[name, String(options['encryption-key'])] as const] : [],
+        missing: secrets.flatMap(({end, text, what}) =>
+          text === undefined ? `the ${what} of ${name}: copy ${placeOf(name, end)} from a node` : [],
+        ),
+        step: {
+          why: `Add the storage ${name}`,
+          command: password ? `${command} --password-stdin <${shellWord(`${name}.pw`)}` : command,
+        },
       }
     }),
   )
   return {
     files: found.flatMap(({files}) => files),
+    keys: Object.fromEntries(found.flatMap(({keys}) => keys)),
     missing: found.flatMap(({missing}) => missing),
-    steps: found.flatMap(({steps}) => steps),
+    steps: found.map(({step}) => step),
   }
 }
 
-function commandFor({options, storage, type}: StorageDefinition, key: string | undefined): string {
-  const flags = OPTIONS.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])]))
-  return shellLine([
-    ...['homelab', 'proxmox', 'storage', 'add', type, storage, ...flags],
-    ...(type === 'pbs' ? [] : ['--content', 'backup']),
-    ...(key === undefined ? [] : ['--encryption-key-file', key]),
-  ])
-}
+const placeOf = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`
 
-const placeOfKey = ({storage}: StorageDefinition): string => `/etc/pve/priv/storage/${storage}.enc`
-
-/** Returns the key with which a storage encrypts its backups; empty if it has none, undefined if it cannot be read. */
-async function keyOf(autopilot: Autopilot, pve: Pve, storage: StorageDefinition): Promise<string | undefined> {
+/** Returns a file that all nodes have; empty if there is none, undefined if it cannot be read. */
+async function readOnNode(autopilot: Autopilot, pve: Pve, file: string): Promise<string | undefined> {
   const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = (await pve.repository(Inventory).resources('node')).unwrapOr({nodes: []})
   for (const {node, status} of nodes) {
     const target = status === 'online' ? await ssh.target(node) : undefined
     if (target?.isOk() !== true) continue
-    const words = ['sh', '-c', PRINT, 'sh', placeOfKey(storage)]
-    const printed = await autopilot.programs.run(asRoot(target.value, words))
+    const printed = await autopilot.programs.run(asRoot(target.value, ['sh', '-c', PRINT, 'sh', file]))
     if (printed.isOk()) return printed.value
   }
 
-  return storage.options['encryption-key'] === undefined ? '' : undefined
+  return undefined
 }

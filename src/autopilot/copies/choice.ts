@@ -48,7 +48,7 @@ export class CopyChoice {
     const usual = from === undefined ? await this.autopilot.part(BackupCheck).choose(service, choice) : undefined
     // A copy that this computer has signed is better than a backup that anybody may have changed.
     const isGood = (found: Result<FoundBackup, Failure>): boolean =>
-      found.isOk() && (choice.id !== undefined || found.value.state !== 'unknown')
+      found.isOk() && (choice.id !== undefined || !['damaged', 'unknown'].includes(found.value.state))
     const {settings, state} = this.autopilot
     const least = usual?.isOk() === true && isGood(usual) ? usual.value.time : -Infinity
     // If the newest backup is damaged, its copy is better than an older backup.
@@ -101,9 +101,12 @@ function chosen(
   {place, service}: CopyTarget,
 ): Result<FoundBackup, Failure> {
   const inTime = copies.filter(({time}) => time <= before)
+  // On a server, all copies count as damaged if one file is. Most of them are whole, and restic notices those that are not.
+  const isOnServer = place.backup.repository !== undefined && !path.isAbsolute(place.backup.repository)
+  const states = ['verified', 'unknown', ...(isOnServer ? ['damaged'] : [])]
   const found =
     id === undefined
-      ? (inTime.find(({state}) => state === 'verified') ?? inTime.find(({state}) => state === 'unknown'))
+      ? states.flatMap((wanted) => inTime.filter(({state, trust}) => state === wanted && trust !== 'changed'))[0]
       : copies.find((copy) => copy.id === id)
   return found === undefined ? fail('not-found', `no copy of ${service.name} found in ${place.name}`) : ok(found)
 }
@@ -116,7 +119,11 @@ export function doubtsAbout({from, id, place, state, time}: FoundBackup, now: nu
   return [
     ...(place === undefined || place === asked ? [] : [`using the copy in ${place}`]),
     ...(from === undefined ? [] : [`${id} is from ${from}`]),
-    ...(state === 'verified' ? [] : [`${id} ${state === 'unknown' ? UNSIGNED : `is ${state}`}`]),
+    ...(state === 'verified'
+      ? []
+      : [
+          `${id} ${state === 'unknown' ? UNSIGNED : state === 'damaged' && place !== undefined ? `may be damaged` : `is ${state}`}`,
+        ]),
     ...(isInFuture(time, now)
       ? [`${id} has a date in the future, so others may be newer; to choose one: --before WHEN`]
       : []),

@@ -6,11 +6,13 @@ import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {Pve} from '../../repositories/pve.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {BackupChangeService} from '../../services/backup/change.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {NodeSshService} from '../../services/node/ssh.js'
+import {StorageCheck} from '../../services/storage/check.js'
 import type {Autopilot} from '../autopilot.js'
 import {manifestText} from '../backup/manifest.js'
 import {Sealer} from '../backup/sealed-file.js'
@@ -100,7 +102,7 @@ export class GuestArchives {
   async bringBack(service: ServiceSettings, copy: FoundBackup): Promise<Result<string, Failure>> {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return err(pve.error)
-    const place = await this.usable(pve.value)
+    const place = await this.usable(pve.value, copy.sizeBytes)
     const store = await this.autopilot.part(BackupStores).holding(service, copy.place)
     if (place.isErr() || store.isErr()) return err((place.isErr() ? place : store)._unsafeUnwrapErr())
     const {node, storage} = place.value
@@ -115,7 +117,8 @@ export class GuestArchives {
     const stored = failed === undefined ? sent : err(failed)
     const end = await this.onNode(node, stored.isOk() ? FINISH : DROP, [volume])
     const ended = end.isErr() ? err(end.error) : await this.autopilot.programs.run(end.value)
-    if (sent.isErr()) await this.autopilot.part(BackupCheck).judge(service, copy, sent.error)
+    // If the node has failed, nothing is known about the copy.
+    if (sent.isErr() && failed === undefined) await this.autopilot.part(BackupCheck).judge(service, copy, sent.error)
     return stored.andThen(() => ended.map(() => volume))
   }
 
@@ -172,8 +175,11 @@ export class GuestArchives {
     return target.map((one) => asRoot(one, ['bash', '-o', 'pipefail', '-c', script, 'bash', ...words]))
   }
 
-  /** Returns a storage for archives, and a node that can use it. */
-  private async usable(pve: Pve): Promise<Result<{readonly storage: string; readonly node: string}, Failure>> {
+  /** Returns a storage for archives that answers and has room, and a node that can use it. That of the backups may be what was lost. */
+  private async usable(
+    pve: Pve,
+    bytes: number,
+  ): Promise<Result<{readonly storage: string; readonly node: string}, Failure>> {
     const storages = await pve.repository(StorageRepository).list()
     const nodes = await pve.repository(Inventory).resources('node')
     if (storages.isErr() || nodes.isErr()) return err((storages.isErr() ? storages : nodes)._unsafeUnwrapErr())
@@ -183,14 +189,20 @@ export class GuestArchives {
     const found = storages.value
       .filter((one) => fits(one))
       .sort((a, b) => Number(b.storage === wanted) - Number(a.storage === wanted))
-    for (const one of found) {
-      const node = nodes.value.nodes.find(
-        ({node: name, status}) => status === 'online' && (one.nodes?.includes(name) ?? true),
-      )
-      if (node !== undefined) return ok({storage: one.storage, node: node.node})
+    const online = nodes.value.nodes.filter(({status}) => status === 'online')
+    const problems = new Set<string>()
+    for (const {nodes: allowed, storage} of found) {
+      for (const {node} of online.filter((one) => allowed?.includes(one.node) ?? true)) {
+        const usable = await pve
+          .service(StorageCheck)
+          .require({node, storage, bytes})
+          .andThen(() => pve.repository(NodeStorageRepository).volumes(node, storage, {content: 'backup'}))
+        if (usable.isOk()) return ok({storage, node})
+        problems.add(usable.error.message)
+      }
     }
 
-    return fail('not-found', 'the cluster has no storage for archives of backups', {
+    return fail('not-found', ['the cluster has no storage for archives of backups', ...problems].join('; '), {
       hint: 'Add one with content backup, e.g.: homelab proxmox storage set local --content backup',
     })
   }

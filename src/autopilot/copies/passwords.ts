@@ -3,7 +3,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {utf8Text} from '../../domain/text/bytes.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
 import type {Autopilot} from '../autopilot.js'
 import {ResticStore} from '../backup/restic/store.js'
 import {BackupStores} from '../backup/stores.js'
@@ -44,8 +46,13 @@ async function rcloneFile({programs}: Autopilot): Promise<Readonly<Record<string
   return file ? {RCLONE_CONFIG: file} : {}
 }
 
-/** Records that the present passwords are on paper. */
-export async function rememberKit(autopilot: Autopilot): Promise<void> {
+/**
+ * Records that the present passwords are on paper.
+ * @param keys the fingerprints of the encryption keys in the kit, by their storage
+ */
+export async function rememberKit(autopilot: Autopilot, keys: Readonly<Record<string, string>> = {}): Promise<void> {
+  for (const [storage, fingerprint] of Object.entries(keys))
+    autopilot.state.setRootId(`${PRINTED} ${storage}`, fingerprint)
   const digest = await digestOfPasswords(autopilot)
   if (digest !== undefined) autopilot.state.setRootId(PRINTED, digest)
 }
@@ -56,15 +63,37 @@ export async function needsKit(autopilot: Autopilot): Promise<boolean> {
   return digest !== undefined && autopilot.state.rootId(PRINTED) !== digest
 }
 
+/** Returns the backup servers among storages whose encryption key is in no recovery kit, and so may be only on the nodes. */
+export function unprintedKeys({state}: Autopilot, storages: readonly StorageDefinition[]): string[] {
+  return storages.flatMap(({options: {'encryption-key': key}, storage}) =>
+    key === undefined || state.rootId(`${PRINTED} ${storage}`) === String(key) ? [] : storage,
+  )
+}
+
+/** Returns what only a new recovery kit would keep from being lost, as sentences. */
+export async function kitReminders(autopilot: Autopilot): Promise<string[]> {
+  const hasGuests = autopilot.settings.services.some((service) => service.backup && isGuestService(service))
+  const pve = hasGuests ? (await autopilot.cluster()).unwrapOr(undefined) : undefined
+  const storages = (await pve?.repository(StorageRepository).list().unwrapOr([])) ?? []
+  return [
+    ...((await needsKit(autopilot)) ? ['the password of a repository may be only on this computer'] : []),
+    ...unprintedKeys(autopilot, storages).map((name) => `the encryption key of ${name} may be only on the nodes`),
+  ].map((text) => `${text}; to print it: homelab autopilot recovery-kit`)
+}
+
 /** Passwords that are kept next to their repository are not lost with this computer alone. */
 async function digestOfPasswords({settings}: Autopilot): Promise<string | undefined> {
   const secrets = await Promise.all(
-    [settings, ...settings.copies].map(async ({backup: {repositoryPassword, variables}}) => {
+    [settings, ...settings.copies].map(async ({backup: {repository = '', repositoryPassword, variables}}) => {
       if (repositoryPassword === undefined) return []
       const password = (await repositoryPassword()).map((secret) => secret.reveal()).unwrapOr('')
       const others = Object.values<string>(variables?.().unwrapOr({}) ?? {})
       // rclone gets a new token every hour, and writes it into its file.
-      return [password, ...others.map((value) => (smallText(value) ?? value).replaceAll(/^token *=.*$/gm, ''))]
+      return [
+        repository,
+        password,
+        ...others.map((value) => (smallText(value) ?? value).replaceAll(/^token *=.*$/gm, '')),
+      ]
     }),
   )
   // Slow on purpose, so that nobody finds a short password by trying.

@@ -15,8 +15,9 @@ import {BackupInventoryService} from '../../services/backup/find.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import type {Autopilot} from '../autopilot.js'
 import {copyTargets} from '../settings/copy.js'
+import {namedStorage} from '../backup/destination.js'
 import {shareOf} from '../backup/places.js'
-import {needsKit} from './passwords.js'
+import {needsKit, unprintedKeys} from './passwords.js'
 import {HERE, HOME, hostLocation, isLost, repositoryHost, shareServer, type Location} from '../settings/location.js'
 import {isGuestService} from '../services/list.js'
 import {guestSelector, type BackupSettings, type CopyPlace, type ServiceSettings} from '../settings/settings.js'
@@ -48,6 +49,7 @@ interface Stored {
 
 /** What is known of the cluster; empty without one. */
 interface Cluster {
+  readonly nodes: readonly string[]
   readonly guests: readonly Guest[]
   readonly storages: readonly StorageDefinition[]
   /** The node of each backup. */
@@ -63,7 +65,7 @@ interface KnownGuest {
   readonly addresses: readonly string[]
 }
 
-const NO_CLUSTER: Cluster = {guests: [], storages: [], backups: new Map(), known: new Map()}
+const NO_CLUSTER: Cluster = {nodes: [], guests: [], storages: [], backups: new Map(), known: new Map()}
 
 /** Finds out what would be left if a computer, a storage, a place or everything at home were lost. */
 export class Survival {
@@ -86,6 +88,7 @@ export class Survival {
     // Everything on a server is lost with it, also what is not on this storage.
     const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']
     const all = [lost, ...(server === undefined ? [] : hostLocation(String(server)).with)]
+    if (lost === HERE) all.push(...ownNode(cluster))
     const isGone = (location: Location): boolean => all.some((one) => isLost(location, one))
     if (!known.has(lost)) {
       const names = [...known].sort()
@@ -126,8 +129,11 @@ export class Survival {
     return services.flatMap((service) => {
       const [itself, stored] = [this.itself(service, cluster), this.stored(service, cluster, true)]
       const {backup, copies} = this.autopilot.settings
-      // Before the first backup, only the place of files is known.
-      const planned = isGuestService(service) || copies.length > 0 ? [] : [this.folderLocation(backup, cluster)]
+      const storage = service.storage ?? namedStorage(backup)
+      const first = isGuestService(service)
+        ? storage && this.storageLocation(storage, this.guest(service, cluster)?.node, cluster)
+        : this.folderLocation(backup, cluster)
+      const planned = first && copies.length === 0 ? [first] : []
       const places = stored.length > 0 ? stored.map(({location}) => location) : planned
       const lost = itself.with.find((name) => places.every((place) => isLost(place, name)))
       return lost === undefined || places.length === 0 ? [] : [{service: service.name, lost}]
@@ -137,7 +143,7 @@ export class Survival {
   /** Returns a sentence about where each place of copies is assumed to be. */
   async assumptions(): Promise<string[]> {
     const cluster = (await this.cluster()).unwrapOr(NO_CLUSTER)
-    const unsure = this.autopilot.settings.copies.filter(({location}) => location === undefined)
+    const unsure = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
     return unsure.map((place) => {
       const {backup, name} = place
       const isStorage = backup.root === undefined && backup.repository === undefined
@@ -147,8 +153,9 @@ export class Survival {
           ? this.storageLocation(backup.storage ?? '', undefined, cluster)
           : this.folderLocation(backup, cluster)
       const {isElsewhere, with: names} = this.placed(place, concluded, cluster)
-      const others = [...names.filter((one) => one !== name), ...(isElsewhere ? [] : [HOME])]
-      return others.length === 0 ? `${name} is elsewhere` : `${name} would be lost with ${others.join(' or ')}`
+      const others = [...new Set(names)].filter((one) => one !== name)
+      if (isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
+      return `${name} would be lost with ${[...others, HOME].join(' or ')}`
     })
   }
 
@@ -185,8 +192,12 @@ export class Survival {
           ? this.folderLocation(backup, cluster)
           : this.storageLocation(volume.storage, node, cluster)
       const location = copy === undefined ? concluded : this.placed(copy, concluded, cluster)
-      const isLocked = volume === undefined && backup.repositoryPassword !== undefined && !isPrinted
-      const locked = {with: [...location.with, ...this.here(cluster).with], isElsewhere: false}
+      const isLocked = volume
+        ? unprintedKeys(this.autopilot, cluster.storages).includes(volume.storage)
+        : backup.repositoryPassword !== undefined && !isPrinted
+      // Each node has the keys of the storages.
+      const keeper = volume ? (cluster.nodes.length === 1 ? cluster.nodes : []) : this.here(cluster).with
+      const locked = {with: [...location.with, ...keeper], isElsewhere: false}
       const seen = {place, time: newest.time, ...defined({unseen: looks.get(name)?.problem})}
       return [{...seen, ...(isLocked ? {location: locked, locked: location} : {location})}]
     })
@@ -195,8 +206,21 @@ export class Survival {
   /** Returns the location of a further place, which the autopilot file may name. */
   private placed({location: named, name}: CopyPlace, concluded: Location, cluster: Cluster): Location {
     if (named === undefined) return {...concluded, with: [...concluded.with, name]}
-    const isKnown = named === HOME || named === HERE || cluster.guests.some(({node}) => node === named)
-    return {with: [named, name], isElsewhere: !isKnown}
+    const {backup, services} = this.autopilot.settings
+    const atHome = [
+      ...[HOME, ...cluster.nodes, ...cluster.guests.map(({node}) => node)],
+      ...[this.folderLocation(backup, cluster), ...services.map((one) => this.itself(one, cluster))].flatMap((one) =>
+        one.isElsewhere ? [] : one.with,
+      ),
+    ]
+    const isStorage = cluster.storages.some(({storage}) => storage === named)
+    const location =
+      named === HERE
+        ? this.here(cluster)
+        : isStorage
+          ? this.storageLocation(named, undefined, cluster)
+          : {with: [named], isElsewhere: !atHome.includes(named)}
+    return {...location, with: [...location.with, name]}
   }
 
   private itself(service: ServiceSettings, cluster: Cluster): Location {
@@ -214,8 +238,7 @@ export class Survival {
   }
 
   private here(cluster: Cluster): Location {
-    const [name = ''] = os.hostname().split('.')
-    return withGuest({with: [HERE], isElsewhere: false}, [name], cluster)
+    return withGuest({with: [HERE, ...ownNode(cluster)], isElsewhere: false}, [ownName()], cluster)
   }
 
   /** A computer may be a guest of the cluster, e.g. a NAS or a backup server. */
@@ -252,7 +275,8 @@ export class Survival {
   }
 
   private async cluster(): Promise<Result<Cluster, Failure>> {
-    if (!this.autopilot.settings.services.some((service) => isGuestService(service))) return ok(NO_CLUSTER)
+    const {monitoring, services} = this.autopilot.settings
+    if (!monitoring.cluster && !services.some((service) => isGuestService(service))) return ok(NO_CLUSTER)
     const connected = await this.autopilot.cluster()
     if (connected.isErr()) return err(connected.error)
     const pve = connected.value
@@ -261,11 +285,11 @@ export class Survival {
       pve.repository(StorageRepository).list(),
     ])
     if (read.isErr()) return err(read.error)
-    const [{guests}, storages] = read.value
+    const [{guests, nodes}, storages] = read.value
     const {backups} = (await pve.service(BackupInventoryService).list()).unwrapOr({backups: [], unseen: []})
     const configs = await Promise.all(guests.map((guest) => configured(pve, guest)))
     return ok({
-      ...{guests, storages, known: new Map(configs.flat())},
+      ...{nodes: nodes.map(({node}) => node), guests, storages, known: new Map(configs.flat())},
       backups: new Map(backups.map(({node, volume}) => [volume, node])),
     })
   }
@@ -282,6 +306,11 @@ function doubtOf(
   const isAllLost = !isThere && left === undefined && stored.length > 0
   return isAllLost ? `lost, too: ${stored.map(({place}) => place).join(', ')}` : undefined
 }
+
+const ownName = (): string => os.hostname().split('.')[0] ?? ''
+
+/** Returns the node that this computer is, if it is one. */
+const ownNode = ({nodes}: Cluster): string[] => nodes.filter((node) => node === ownName())
 
 /** Adds what a computer is lost with if it is a guest: its node, and the storages with its disks. */
 function withGuest(location: Location, names: readonly string[], {guests, known}: Cluster): Location {

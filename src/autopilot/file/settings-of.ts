@@ -3,7 +3,7 @@ import {inDependencyOrder, type Drill} from '../settings/drill.js'
 import {isChecked, type HealthCheck} from '../settings/health-check.js'
 import {isSecret, newChannel} from '../channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../channels/list.js'
-import {kindOf as kindOfCheck} from '../checks/probe.js'
+import {insideCheck, isProjectCheck, kindOf as kindOfCheck} from '../checks/probe.js'
 import {isGuestService, kindOf} from '../services/list.js'
 import {withoutPreset} from '../services/presets.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../settings/notification.js'
@@ -93,6 +93,7 @@ export function autopilotSettings(
     warnings: [
       ...withoutEffect(raw),
       ...services.flatMap((service) => withoutEffectIn(service)),
+      ...enabled.flatMap((service) => untestable(service)),
       ...syncCommands(raw.backup),
       ...withoutFolder(backup, enabled),
     ],
@@ -104,6 +105,19 @@ function withoutFolder({repository, root}: BackupSettings, services: readonly Se
   const names = services.filter((service) => service.backup && !isGuestService(service)).map(({name}) => name)
   if (names.length === 0 || root !== undefined || repository !== undefined) return []
   return [`${names.join(', ')} cannot be backed up without a folder for files: set backup.root, e.g. /mnt/backups`]
+}
+
+/** Names the checks for restore tests that cannot run in what was restored. */
+function untestable(service: ServiceSettings): string[] {
+  const {compose, name, restoreTest} = service
+  return (restoreTest?.checks ?? []).flatMap((check) => {
+    const why = isGuestService(service)
+      ? insideCheck(check) === undefined && 'it cannot run inside a guest without a network'
+      : compose === undefined
+        ? 'the files are only compared'
+        : !isProjectCheck(check) && 'only http and tcp checks run in a restored project'
+    return why === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${why}`
+  })
 }
 
 /** Keys that files of other tools have, and why they change nothing here. */
@@ -266,7 +280,8 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
     paths: paths.map((one) => trimmed(one)),
-    exclude,
+    // tar would not find a folder with a slash at its end.
+    exclude: exclude.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
     ...defined({
       update: update && updateOf({host, ...update}, plugin, reading),
     }),

@@ -118,6 +118,8 @@ const SYSTEM_PATHS = [
 
 /** True if a mounted path belongs to the host system, and contains no data of the container. */
 export function isSystemPath(path: string): boolean {
+  // Desktops mount USB disks there.
+  if (isWithin(path, '/run/media')) return false
   return SYSTEM_PATHS.includes(path) || SYSTEM_FOLDERS.some((folder) => isWithin(path, folder))
 }
 

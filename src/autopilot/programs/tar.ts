@@ -14,6 +14,8 @@ interface Selection {
   readonly paths: readonly string[]
   /** Patterns of files to exclude. */
   readonly exclude: readonly string[]
+  /** Files to which no pattern applies. */
+  readonly always?: readonly string[]
   readonly host?: Program['host']
 }
 
@@ -22,20 +24,25 @@ interface Selection {
  * @param root folder to which the paths are relative
  */
 export function packingProgram(
-  {exclude, host, paths}: Selection,
+  {always = [], exclude, host, paths}: Selection,
   excludedPaths: readonly string[] = [],
   root = '/',
 ): Program {
   const isPath = (pattern: string): boolean => pattern.startsWith('/')
   const anchored = [...excludedPaths.map((path) => exactly(path)), ...exclude.filter((pattern) => isPath(pattern))]
+  const selected = [
+    ...['--anchored', ...anchored.flatMap((path) => excluding(relative(path)))],
+    ...['--no-anchored', ...exclude.filter((one) => !isPath(one)).flatMap((pattern) => excluding(pattern))],
+    ...['--', ...paths.map((path) => relative(path))],
+  ]
   return {
     command: 'tar',
     host,
     args: [
       ...['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`],
-      ...['--warning=no-file-ignored', '--anchored', ...anchored.flatMap((path) => excluding(relative(path)))],
-      ...['--no-anchored', ...exclude.filter((one) => !isPath(one)).flatMap((pattern) => excluding(pattern))],
-      ...['--', ...paths.map((path) => relative(path))],
+      // Patterns apply only to the paths after them.
+      ...['--warning=no-file-ignored', ...always.map((path) => relative(path))],
+      ...(paths.length === 0 ? [] : selected),
     ],
   }
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-import {insideCheck} from '../checks/probe.js'
+import {insideCheck, isProjectCheck} from '../checks/probe.js'
 import {containerProblems, isWithin} from '../programs/compose-project.js'
 import {containersOf, readProject, type ComposeProject} from '../programs/compose.js'
 import type {Programs} from '../programs/program.js'
@@ -144,9 +144,7 @@ async function judge(
   ports: ReadonlyMap<number, number>,
   {checks, clock, programs, signal}: Means,
 ): Promise<Result<readonly string[], Failure>> {
-  const own = checks.flatMap((check) =>
-    /^(?:http|tcp)$/.test(check.type) ? (insideCheck(behind(check, ports)) ?? []) : [],
-  )
+  const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(behind(check, ports)) ?? []) : []))
   let problem = ''
   let good = 0
   const look = async (): Promise<Result<readonly string[], Failure> | undefined> => {

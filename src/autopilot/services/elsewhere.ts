@@ -1,3 +1,5 @@
+import fs from 'node:fs'
+import path from 'node:path'
 import {isSystemPath, isWithin, outermost} from '../programs/compose-project.js'
 import type {Programs} from '../programs/program.js'
 import type {BackupPart} from '../settings/run.js'
@@ -15,6 +17,9 @@ done; true`
 const FILLED = 'for place; do find "$place" -maxdepth 0 ! -empty 2>/dev/null; done; true'
 /** Links to programs and their files are no data of a service. */
 const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
+/** What the autopilot, Proxmox VE and file systems put into a folder for backups, and the description of an archive. */
+const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
+const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
 /** If links lead to more places than this, the folders above them are named. */
 const MOST_PLACES = 5
 const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
@@ -65,6 +70,39 @@ export async function partsElsewhere(
       .filter((file) => isOutside(file))
       .map((name) => ({name, leftOut: 'pre writes it to another folder', remedy: 'change its path in pre'})),
   ]
+}
+
+/**
+ * Returns what else is in the folders with backups, if they are among the files of a service: they are left out as a whole.
+ * @param paths without symbolic links
+ */
+export function partsBesideBackups(
+  paths: readonly string[],
+  folders: readonly string[],
+  services: readonly ServiceSettings[],
+): BackupPart[] {
+  const namesIn = (folder: string): string[] => {
+    try {
+      return fs.readdirSync(folder)
+    } catch {
+      return []
+    }
+  }
+  const isRepository = (folder: string): boolean => namesIn(folder).includes('snapshots')
+  const isOwn = (file: string): boolean =>
+    OWN_NAME.test(path.basename(file)) ||
+    services.some(({name}) => name === path.basename(file)) ||
+    isRepository(file) ||
+    namesIn(file).some((name) => MANIFEST.test(name))
+  const inside = [
+    ...new Set(folders.filter((one) => namesIn(one).length > 0).map((one) => fs.realpathSync(one))),
+  ].filter((folder) => paths.some((one) => isWithin(folder, one)) && !paths.some((one) => isWithin(one, folder)))
+  const others = inside.flatMap((folder) =>
+    isRepository(folder) ? [] : namesIn(folder).map((name) => path.join(folder, name)),
+  )
+  return gathered(others.filter((file) => !isOwn(file) && !inside.some((one) => isWithin(one, file)))).map((name) => ({
+    ...{name, leftOut: 'it is in a folder for backups', remedy: 'move it, or choose another folder for backups'},
+  }))
 }
 
 /** Returns a few places that include all given ones. */

@@ -9,7 +9,7 @@ import {missingDisks, mountedDisks} from '../state/backup-folder.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {partsElsewhere} from './elsewhere.js'
+import {partsBesideBackups, partsElsewhere} from './elsewhere.js'
 
 /** What is known before the files of a service are read. */
 export interface Circumstances {
@@ -40,6 +40,10 @@ const FIND_HOLLOW = Object.entries(HOLLOW).flatMap(([ends, bytes]) => [
 /** What commands name besides is often in use, and written at any time, e.g. the database that `sqlite3` copies. */
 const DUMP = new RegExp(`\\.(?:${Object.keys(HOLLOW).join('|')}|bak|tar|zip)$`)
 
+/** Variables and commands in a word of a shell. */
+const FILLED_IN = /\$\([^()\n]*\)|`[^`\n]*`|\$\{[^}\n]*\}|\$\w+/g
+const DATE = /\d[\d_.:T-]{2,}\d/g
+
 /** Volumes of Docker. New ones may be empty for long, e.g. those for caches. */
 const VOLUME = /\/volumes\/[^/]+\/_data$/
 
@@ -52,7 +56,7 @@ export async function withInnerParts(
   service: ServiceSettings,
   paths: readonly string[],
   programs: Programs,
-  {begun, earlier = [], others = []}: Circumstances,
+  {backupFolders = [], begun, earlier = [], others = []}: Circumstances,
 ): Promise<Result<PartNames, Failure>> {
   const isInside = (file: string): boolean => !paths.includes(file) && paths.some((one) => isWithin(file, one))
   const [last = [], former = []] = earlier.map(({parts = []}) =>
@@ -64,10 +68,11 @@ export async function withInnerParts(
     (await programs.run({command, args, host})).unwrapOr('')
   const words = pre.split(WORDS)
   const scripts = begun === undefined ? '' : await print('sh', ['-c', SCRIPTS, compose ?? '.', ...words])
-  const files = [...words, ...scripts.split(WORDS)].filter((word) => DUMP.test(word))
-  const names = new Set(files.map((word) => path.basename(word)))
-  const dumps = begun === undefined ? [] : await writtenSince(begun - TOLERANCE, {host, names, paths, programs})
-  const isOld = (file: string): boolean => names.has(path.basename(file)) && dumps?.includes(file) === false
+  const names = dumpNames(`${pre}\n${scripts}`)
+  const written = begun === undefined ? [] : await writtenSince(begun - TOLERANCE, {host, names, paths, programs})
+  const dumps = dumpParts(written ?? [], names, paths)
+  const isOld = (file: string): boolean =>
+    names.has(path.basename(file)) && written !== undefined && ![...dumps.values()].includes(file)
   // Some dumps are not written every time.
   const [unwritten = [], before = []] = earlier.map(({parts = []}) =>
     parts.flatMap((part) => (part.leftOut === UNWRITTEN ? part.name : [])),
@@ -83,17 +88,19 @@ export async function withInnerParts(
     })
   }
 
-  const hollow = dumps?.length
-    ? await print('find', [...dumps, '-regextype', 'posix-extended', '(', ...FIND_HOLLOW.slice(1), ')'])
+  const hollow = dumps.size
+    ? await print('find', [...dumps.keys(), '-regextype', 'posix-extended', '(', ...FIND_HOLLOW.slice(1), ')'])
     : ''
   const known = earlier[0]?.parts?.flatMap(({name: one, sizeBytes = 0}) => (sizeBytes > 0 ? one : [])) ?? []
   const real = trimmedLines(await print('readlink', ['-f', '--', ...paths]))
   const isUnused = (one: string): boolean => VOLUME.test(one) && !known.includes(one)
   return ok({
-    hollow: trimmedLines(hollow),
+    dumps,
+    hollow: trimmedLines(hollow).map((file) => dumps.get(file) ?? file),
     links: new Map(paths.flatMap((one, index) => (real[index] === one ? [] : [[one, real[index] ?? one] as const]))),
-    roots: [...new Set([...paths.filter((one) => !isUnused(one)), ...wanted])],
-    inner: [...[...disks.mounted, ...(dumps ?? [])].filter(isInside), ...paths.filter((one) => isUnused(one))],
+    // An old dump with a date in its name is just one of the files.
+    roots: [...new Set([...paths.filter((one) => !isUnused(one)), ...wanted.filter((one) => !one.includes('*'))])],
+    inner: [...disks.mounted.filter(isInside), ...paths.filter((one) => isUnused(one))],
     leftOut: [
       ...disks.missing.map((disk) => ({
         ...{name: disk, leftOut: 'no disk is mounted there, although /etc/fstab has one'},
@@ -103,9 +110,42 @@ export async function withInnerParts(
         ...{name: file, leftOut: UNWRITTEN},
         remedy: `check the command in pre, or use --accept-changes once if that is right`,
       })),
+      ...(host === undefined ? partsBesideBackups(real, backupFolders, [service, ...others]) : []),
       ...(await partsElsewhere(service, paths, real, programs, {begun, others, words, former: known})),
     ],
   })
+}
+
+/** Returns the names of the dumps in shell commands, with `*` for what is filled in, e.g. `app-*.sql` for `app-$(date +%F).sql`. */
+function dumpNames(commands: string): ReadonlySet<string> {
+  const words = [commands, commands.replaceAll(/["']/g, '').replaceAll(FILLED_IN, '*')].flatMap((text) =>
+    text.split(WORDS),
+  )
+  const names = words.map((word) => path.basename(word).replaceAll(/\*+/g, '*'))
+  return new Set(names.filter((name) => DUMP.test(name) && /^[\w*][\w*.-]*$/.test(name)))
+}
+
+/**
+ * Returns the part that each written file is. Its name stays the same from day to day, so it has `*` for dates, and for what
+ * `names` leave open. Of files that differ only in their date, the last one counts.
+ */
+function dumpParts(
+  files: readonly string[],
+  names: ReadonlySet<string>,
+  roots: readonly string[],
+): Map<string, string> {
+  const fits = (name: string, pattern: string): boolean =>
+    new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
+  const newest = new Map(files.toSorted().map((file) => [file.replaceAll(DATE, '*'), file]))
+  return new Map(
+    [...newest.values()].flatMap((file) => {
+      const root = roots.find((one) => isWithin(file, one)) ?? file
+      const name = path.basename(file)
+      const pattern = names.has(name) ? name : [...names].find((one) => fits(name, one))
+      if (root === file || pattern === undefined || /\.log\b/.test(name)) return []
+      return [[file, path.join(root, path.dirname(path.relative(root, file)).replaceAll(DATE, '*'), pattern)]]
+    }),
+  )
 }
 
 /** Returns where disks are mounted on a host, and those among, or below, some folders that should be mounted, but are not. */
@@ -136,7 +176,7 @@ async function writtenSince(
     readonly programs: Programs
   },
 ): Promise<readonly string[] | undefined> {
-  const wanted = [...names].filter((name) => /^\w[\w.-]*$/.test(name)).flatMap((name) => ['-o', '-name', name])
+  const wanted = [...names].flatMap((name) => ['-o', '-name', name])
   const args = [...paths, '-type', 'f', '-newermt', `@${time}`, '(', ...wanted.slice(1), ')']
   return (await programs.run({command: 'find', args, host})).map(trimmedLines).unwrapOr(undefined)
 }

@@ -1,7 +1,7 @@
 import {formatSize} from '../../domain/text/size.js'
 import {counted} from '../../domain/text/lines.js'
 import {isWithin, outermost} from '../programs/compose-project.js'
-import type {BackupPart, ServiceBackup} from './run.js'
+import type {BackupPart, Contents, ServiceBackup} from './run.js'
 import type {ServiceSettings} from './settings.js'
 
 /** A part is suspicious if it has less than this share of its last size. Sizes change more than numbers of files. */
@@ -17,7 +17,7 @@ interface Amount {
  * produces a valid backup. Each part is compared separately, because a missing database hardly changes the total size next to
  * large photos.
  */
-export function lossesOf(backup: ServiceBackup, earlier: readonly ServiceBackup[]): string[] {
+export function lossesOf(backup: Contents, earlier: readonly ServiceBackup[]): string[] {
   const newestFirst = [...earlier].sort((a, b) => b.time - a.time)
   const parts = readParts(backup)
   const losses = parts.flatMap((part) => lossOf(part, parts, newestFirst) ?? [])
@@ -35,11 +35,7 @@ export function lossesOf(backup: ServiceBackup, earlier: readonly ServiceBackup[
  * it new volumes, which are almost empty, and files that were moved to another disk may not all be there.
  * @param isListed the autopilot file lists the parts, so that some may be gone on purpose if no others take their place
  */
-export function replacedParts(
-  {parts = []}: ServiceBackup,
-  earlier: readonly ServiceBackup[],
-  isListed = false,
-): string[] {
+export function replacedParts({parts = []}: Contents, earlier: readonly ServiceBackup[], isListed = false): string[] {
   const last = [...earlier].sort((a, b) => b.time - a.time).find((one) => one.parts !== undefined)?.parts ?? []
   const isIn = (some: readonly BackupPart[], {name}: BackupPart): boolean =>
     some.some((one) => name === one.name || name.startsWith(`${one.name}/`))
@@ -69,7 +65,7 @@ function lossOf(part: BackupPart, parts: readonly BackupPart[], earlier: readonl
   return others && `${name}, without ${inner.join(' and ')}, ${others}`
 }
 
-function readParts({parts = []}: ServiceBackup): BackupPart[] {
+function readParts({parts = []}: Contents): BackupPart[] {
   return parts.filter(({files, leftOut}) => leftOut === undefined && files !== undefined)
 }
 
@@ -100,7 +96,9 @@ export interface PartNames {
   readonly leftOut?: readonly BackupPart[]
   /** Where symbolic links among `roots` lead to. What is there also counts for the link, which may lead to another place some day. */
   readonly links?: ReadonlyMap<string, string>
-  /** Files with nothing in them although they exist, e.g. the compressed output of a program that has failed. */
+  /** The files that `pre` has written, and the part that each of them is. */
+  readonly dumps?: ReadonlyMap<string, string>
+  /** Parts with nothing in them although they exist, e.g. the compressed output of a program that has failed. */
   readonly hollow?: readonly string[]
 }
 
@@ -117,7 +115,7 @@ export class PartCounter {
   readonly #parts: Map<string, {files: number; sizeBytes: number}>
 
   constructor(private readonly names: PartNames) {
-    const all = [...names.roots, ...(names.inner ?? [])]
+    const all = [...names.roots, ...(names.inner ?? []), ...(names.dumps?.values() ?? [])]
     this.#parts = new Map(all.map((name) => [name, {files: 0, sizeBytes: 0}]))
   }
 
@@ -125,19 +123,20 @@ export class PartCounter {
   add(path: string, size: number): void {
     if (JOURNAL.test(path)) return
     const sizeBytes = LOG.test(path) ? 0 : CACHE.test(path) ? Math.max(0, size - MOST_CACHE_BYTES) : size
-    for (let at = path; ; at = at.slice(0, at.lastIndexOf('/'))) {
-      const part = this.#parts.get(at === '' ? '/' : at)
-      if (part !== undefined) {
-        part.files++
-        part.sizeBytes += sizeBytes
-      }
-
-      if (at === '') return
+    const count = (name: string): void => {
+      const part = this.#parts.get(name)
+      if (part === undefined) return
+      part.files++
+      part.sizeBytes += sizeBytes
     }
+    const dump = this.names.dumps?.get(path)
+    if (dump !== undefined && dump !== path) count(dump)
+    for (let at = path; at !== ''; at = at.slice(0, at.lastIndexOf('/'))) count(at)
+    count('/')
   }
 
   get parts(): BackupPart[] {
-    const {hollow = [], leftOut = [], links, roots} = this.names
+    const {dumps, hollow = [], leftOut = [], links, roots} = this.names
     const read = [...this.#parts]
       .filter(([name, {files}]) => files > 0 || roots.includes(name))
       .map(([name, {files, sizeBytes}]) => {
@@ -145,7 +144,10 @@ export class PartCounter {
         const target = this.#parts.get(links?.get(name) ?? '')
         return {name, files: files + (target?.files ?? 0), sizeBytes: sizeBytes + (target?.sizeBytes ?? 0)}
       })
-    return [...read, ...leftOut]
+    const excluded = [...new Set(dumps?.values())]
+      .filter((name) => !read.some((part) => part.name === name))
+      .map((name) => ({name, leftOut: 'pre writes it to a place that is excluded', remedy: 'change its path in pre'}))
+    return [...read, ...excluded, ...leftOut]
   }
 }
 

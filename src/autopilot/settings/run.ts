@@ -41,11 +41,16 @@ export interface ServiceBackup {
   readonly isDamaged?: boolean
   /** Parts of the service; absent if only their total size is known. */
   readonly parts?: readonly BackupPart[]
+  /** False if much was missing in it when it was made. Absent for guests and in older backups. */
+  readonly counts?: boolean
   /** Changes when somebody writes to the stored backup; absent if that cannot be seen. */
   readonly trace?: string | undefined
   /** Why the backup cannot be restored, as far as that is seen without reading it. */
   readonly problem?: string
 }
+
+/** What is in a backup. */
+export type Contents = Pick<ServiceBackup, 'parts' | 'sizeBytes'>
 
 /** A backup of a former guest, of another computer, or on another storage. It can be restored, but is not deleted automatically. */
 export interface OtherBackup extends ServiceBackup {

@@ -1,6 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {OtherBackup, ServiceBackup} from './run.js'
+import type {Contents, OtherBackup, ServiceBackup} from './run.js'
 import type {ServiceSettings} from './settings.js'
 
 export interface MakeOptions {
@@ -9,6 +9,8 @@ export interface MakeOptions {
   readonly accept: boolean
   /** The last verified backups, newest first, with which the parts of the new one are compared. */
   readonly earlier?: readonly ServiceBackup[]
+  /** False if too much is missing. That is stored with the backup, so that it is still known after the state was lost. */
+  readonly counts?: (backup: Contents) => boolean
   /** Folders of this computer with backups and copies, which are not backed up themselves. */
   readonly backupFolders?: readonly string[]
   /** The other services in the autopilot file. */

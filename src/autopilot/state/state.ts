@@ -101,6 +101,15 @@ function changeOf(before: KnownBackup, backup: ServiceBackup): Change | undefine
     : {state: 'unverified', trace: CHANGED, problem: `${id} has changed since it was verified`}
 }
 
+/** Returns why a backup that is not recorded does not count. Most backups say themselves whether they do. */
+function lossIn(backup: ServiceBackup, existing: readonly ServiceBackup[]): string | undefined {
+  if (backup.counts === true) return undefined
+  const earlier = existing.filter(({counts, time}) => time < backup.time && counts !== false)
+  // The first backup cannot be compared with earlier ones.
+  const [loss] = earlier.length === 0 ? [] : lossesOf(backup, earlier)
+  return loss ?? (backup.counts === false ? `much was missing in ${backup.id} when it was made` : undefined)
+}
+
 /** The recorded state of the autopilot. Steps are recorded before they start, and results together with their notifications. */
 export class AutopilotState {
   readonly messages: Messages
@@ -389,9 +398,7 @@ export class AutopilotState {
         if (change !== undefined) this.#change(backup, change)
         if (change?.state === 'damaged' || change?.state === 'unverified') bad.push(change)
         if (before !== undefined) continue
-        const earlier = existing.filter(({time}) => time < backup.time)
-        // The first backup cannot be compared with earlier ones. Whether it may be empty was decided when it was made.
-        const [loss] = earlier.length === 0 ? [] : lossesOf(backup, earlier)
+        const loss = lossIn(backup, existing)
         const state = backup.isDamaged === true ? 'damaged' : loss === undefined ? 'verified' : 'unverified'
         this.putBackup(backup, state, backup.problem ?? loss)
       }

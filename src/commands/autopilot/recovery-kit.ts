@@ -27,7 +27,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     const kit = await this.unwrap(recoveryKit(autopilot, cluster))
     for (const one of kit.missing) await this.warning(`the kit lacks ${one}`)
     protectOutput()
-    await rememberKit(autopilot)
+    await rememberKit(autopilot, kit.keys)
     this.note('print it, and delete the file: on this computer, it is lost when you need it')
     const text = flags.html
       ? (await import('../../autopilot/cli/recovery-page.js')).kitPage(kit, PRIVATE)

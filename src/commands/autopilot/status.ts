@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 
 import {BackupCheck} from '../../autopilot/backup/check.js'
 import {MOST_CHANGED_BYTES} from '../../autopilot/backup/restic/store.js'
-import {needsKit} from '../../autopilot/copies/passwords.js'
+import {kitReminders} from '../../autopilot/copies/passwords.js'
 import {CopyRuns} from '../../autopilot/copies/runs.js'
 import {Survival, type Survivor} from '../../autopilot/copies/survival.js'
 import {copyTargets} from '../../autopilot/settings/copy.js'
@@ -49,10 +49,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (flags.lost !== undefined)
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
     await this.warnOfUnlisted(autopilot)
-    if (await needsKit(autopilot))
-      this.note(
-        'the password of a repository may be only on this computer; to print it: homelab autopilot recovery-kit',
-      )
+    for (const reminder of await kitReminders(autopilot)) this.note(reminder)
     await this.deliver(autopilot)
     const all = serviceStatus(settings, state, timing.now(), health.last())
     const rows = args.service === undefined ? all : await this.named(all, [args.service])

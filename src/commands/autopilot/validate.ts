@@ -36,7 +36,7 @@ export default class AutopilotValidate extends AutopilotCommand {
     const summary = {file, services: services.length, channels: channels.length}
     const autopilot = flags.online || settings.copies.length > 0 ? await this.open() : undefined
     for (const one of (await autopilot?.part(Survival).assumptions()) ?? [])
-      this.note(`${one}. If that is wrong, add e.g. place: office to it in backup.copies`)
+      this.note(`${one}. If that is wrong, set its place in the autopilot file, e.g. place: home or place: office`)
     if (!flags.online || autopilot === undefined)
       return this.present(summary, {
         text: `${file} is valid: ${counted(services.length, 'service')}, ${counted(channels.length, 'channel')}`,

@@ -374,6 +374,53 @@ describe('autopilot', () => {
     expect([exitCode, result.state, result.backup]).to.deep.equal([10, 'problem', 'missing'])
   })
 
+  describe('with photos that are lost', () => {
+    const at = (name: string): string => path.join(home, name)
+    const isBackedUp = async (...flags: string[]) => (await run('backup', 'run', ...flags)).exitCode === 0
+    const states = async () => (await run('backup', 'list')).result.map(({state}: {state: string}) => state)
+    beforeEach(async () => {
+      fs.mkdirSync(at('photos'))
+      for (const name of 'abcdef') fs.writeFileSync(at(`photos/${name}.jpg`), name.repeat(999))
+      const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos'), file()]}]
+      fs.writeFileSync(file(), JSON.stringify({backup: {root: at('backups')}, services}))
+      expect(await isBackedUp()).to.equal(true)
+      for (const name of 'abcde') fs.rmSync(at(`photos/${name}.jpg`))
+    })
+
+    it('compares them with a backup that somebody has touched since', async () => {
+      for (const name of fs.readdirSync(at('backups/photos'))) fs.chmodSync(at(`backups/photos/${name}`), 0o640)
+      expect(await states()).to.deep.equal(['unverified'])
+      expect(await isBackedUp()).to.equal(false)
+    })
+
+    it('knows which backups count after the state was lost', async () => {
+      expect([await isBackedUp(), await isBackedUp()]).to.deep.equal([false, false])
+      fs.rmSync(at('state'), {recursive: true})
+      expect(await states()).to.deep.equal(['unverified', 'unverified', 'verified'])
+      expect([await isBackedUp(), await isBackedUp('--accept-changes')]).to.deep.equal([false, true])
+      fs.rmSync(at('state'), {recursive: true})
+      expect((await states())[0]).to.equal('verified')
+    })
+  })
+
+  it('tells a renamed guest from a clone that has got its VMID', async () => {
+    const proxmox = async (...argv: string[]) => expect((await cluster.run(['proxmox', ...argv])).exitCode).to.equal(0)
+    const services = [{name: 'wiki', type: 'vm', vmid: 150}]
+    fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services}))
+    await proxmox('vm', 'clone', '9001', 'wiki', '--vmid', '150', '--full')
+    expect((await run('backup', 'run')).exitCode).to.equal(0)
+    await proxmox('vm', 'rename', 'wiki', 'notes')
+    expect((await run('backup', 'run')).exitCode).to.equal(0)
+    await proxmox('vm', 'delete', 'notes', '--yes')
+    await proxmox('vm', 'clone', '9001', 'game', '--vmid', '150', '--full')
+    expect((await run('backup', 'run')).result.results[0].error?.message).to.contain('VMID 150 of wiki was notes')
+  })
+
+  it('warns before the first backup if it would stay on the node of its guest', async () => {
+    fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'local'}, services: [{name: 'dns', type: 'lxc'}]}))
+    expect((await run('validate', '--online')).stderr).to.match(/dns: all backups would be lost together with pve\d/)
+  })
+
   it('does not replace the configuration of a running node', async () => {
     const write = (service: object) =>
       fs.writeFileSync(

@@ -149,6 +149,25 @@ describe('copies in other places', () => {
       expect(result[0].problem).to.contain('cannot look at usb')
     })
 
+    it('are at home in a place that is known to be there', async () => {
+      for (const [place, left] of [['nas'], ['pve2'], ['office', 'usb']]) {
+        configure({copies: [disk('usb', {place})]})
+        const file = JSON.parse(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))
+        fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({...file, hypervisor: {}}))
+        await backUp(0)
+        expect((await run('status', '--lost', 'home')).result[0].place, place).to.equal(left)
+      }
+    })
+
+    it('on another storage are restored for a deleted guest while its backups cannot be listed', async () => {
+      configure({storage: 'nas', copies: [{name: 'second', storage: 'local'}]}, {name: 'dns', type: 'lxc'})
+      await backUp(0)
+      expect((await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])).exitCode).to.equal(0)
+      await cluster.simulator.faults.add({kind: 'fail', status: 500, path: '/nodes/*/storage/nas/**', times: 'always'})
+      const {exitCode, result} = await run('backup', 'restore', 'dns')
+      expect(exitCode, JSON.stringify(result)).to.equal(0)
+    })
+
     it('are not judged while the cluster does not answer', async () => {
       configure({storage: 'nas'}, db)
       await backUp(0)
@@ -196,7 +215,7 @@ describe('copies in other places', () => {
       const {stderr} = await run('validate')
       expect(stderr)
         .to.contain('proxmox-backup-manager sync-job create')
-        .and.contain('offsite would be lost with pbs.example.org.')
+        .and.contain('offsite is elsewhere (pbs.example.org)')
       expect(stderr).to.contain('storage add pbs offsite --server pbs.example.org --datastore offsite')
       expect(await status()).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})

@@ -69,7 +69,9 @@ describe('containers of a Compose project', () => {
       '/var/lib/docker/containers',
     ]
     expect(paths.filter((path) => !isSystemPath(path))).to.deep.equal([])
-    expect(['/srv', '/runs', '/etc/nginx', '/var/lib/docker/volumes/a/_data'].some(isSystemPath)).to.equal(false)
+    expect(
+      ['/srv', '/runs', '/run/media/ann/usb', '/etc/nginx', '/var/lib/docker/volumes/a/_data'].some(isSystemPath),
+    ).to.equal(false)
     expect(outermost(['/srv/a/b', '/srv/a', '/srv/ab', '/srv/a'])).to.deep.equal(['/srv/a', '/srv/ab'])
   })
 })

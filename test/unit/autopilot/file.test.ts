@@ -63,6 +63,21 @@ describe('the autopilot file', () => {
     ])
   })
 
+  it('warns of checks that a restore test cannot run, and takes folders to exclude with a slash', async () => {
+    const test = (type: string) => `restore_testing: {health_checks: [{type: ${type}, name: a.lan}]}`
+    const services = [
+      `{name: a, type: generic, backup_paths: [/a], exclude: [cache/, /a/b//], ${test('dns')}}`,
+      `{name: b, type: vm, ${test('dns')}}`,
+      `{name: c, type: vm, restore_testing: {health_checks: [{type: tcp, host: c, port: 1}]}}`,
+    ]
+    const settings = (await load(`backup: {root: /b}\nservices: [${services.join(', ')}]`))._unsafeUnwrap()
+    expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
+    expect(settings.warnings).to.deep.equal([
+      'the dns check in restore_testing of a has no effect: the files are only compared',
+      'the dns check in restore_testing of b has no effect: it cannot run inside a guest without a network',
+    ])
+  })
+
   it('in a cloned project does not count if it is a link to something without an end', async () => {
     const cwd = path.join(folder, 'project')
     fs.mkdirSync(cwd)

@@ -115,7 +115,7 @@ describe('the parts of a backup', () => {
 
   it('are unknown in old backups, whose sums count', () => {
     const old = {...backup(1), sizeBytes: 100, parts: undefined} as unknown as ServiceBackup
-    expect(lossesOf({...old, time: 2, sizeBytes: 40}, [old])).to.have.length(1)
+    expect(lossesOf({...old, sizeBytes: 40}, [old])).to.have.length(1)
     expect(lossesOf(backup(2, photos), [old])).to.deep.equal([])
     expect(lossesOf(backup(2, part('/photos', 1, 40)), [old])).to.have.length(1)
   })

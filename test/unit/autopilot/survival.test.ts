@@ -220,6 +220,25 @@ describe('what is left after a loss', () => {
     expect(await left('pve1', '10.0.0.6')).to.deep.equal([false, undefined])
   })
 
+  it('is the same without this computer as without the node that it is', async () => {
+    const [node = ''] = os.hostname().split('.')
+    const guests = [{type: 'qemu', vmid: 101, name: 'db', node, status: 'running'}]
+    const pve = new StubPve()
+      .with(Inventory, {resources: () => okAsync({guests, nodes: [{node}], storages: []})})
+      .with(StorageRepository, {list: () => okAsync(STORAGES)})
+      .with(GuestRepository, {config: () => okAsync({})})
+      .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
+    const services = ['generic', 'vm'].map((type) => ({
+      ...{name: type === 'vm' ? 'db' : 'photos', type, backup: true, paths: [], exclude: []},
+    }))
+    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, state, connect: async () => ok(pve)})
+    for (const lost of [node, HERE]) {
+      const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
+      expect(found.map(({isThere}) => isThere)).to.deep.equal([false, false])
+    }
+  })
+
   it('is nothing if the password of the copies was lost as well, until it is printed', async () => {
     const repositoryPassword = async () => ok(new Secret('correct horse'))
     let key = 'old'
@@ -339,6 +358,26 @@ describe('what is left after a loss', () => {
     const plain = ['-p 2222 bob@nas.example.org', 'bob@nas.example.org'].map((words) => `ssh-copy-id ${words}`)
     expect(await kitFor('sftp://bob@nas.example.org:2222//lab')).to.deep.equal([undefined, plain[0]])
     expect(await kitFor('sftp:bob@nas.example.org:/lab')).to.deep.equal([undefined, plain[1]])
+
+    // Only a key that is meant for this host is printed.
+    const copies = [{name: 'attic', prune: true, backup: {...DEFAULTS.backup, repository: 'sftp:friend:/lab'}}]
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services: []}, programs})
+    for (const key of ['id_ed25519', 'for-attic']) {
+      execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', path.join(folder, key)])
+      const host = `[attic.example.org]:2222 ${fs.readFileSync(path.join(folder, `${key}.pub`), 'utf8')}`
+      fs.writeFileSync(path.join(folder, 'hosts'), host)
+      fs.writeFileSync(
+        path.join(folder, 'config'),
+        `${known}IdentityFile ${folder}/${key}\nUserKnownHostsFile ${folder}/hosts\n`,
+      )
+      const {files, missing} = (await recoveryKit(autopilot, undefined))._unsafeUnwrap()
+      const textOf = (name: string) => files.find((one) => one.name === name)?.text
+      expect(textOf('ssh-known-hosts')).to.equal(host)
+      expect([textOf('attic.key'), missing.length]).to.deep.equal(
+        key === 'for-attic' ? [fs.readFileSync(path.join(folder, key), 'utf8'), 0] : [undefined, 1],
+      )
+    }
+
     fs.rmSync(folder, {recursive: true})
   })
 

@@ -17,6 +17,13 @@ export const FOUND_DAMAGE =
   /Fatal: (?:repository contains errors|LoadIndex returned errors)|^pack [\da-f]+: does not exist/m
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
+interface ChangeOptions {
+  /** Fail if there is more to read. */
+  readonly mostBytes?: number
+  /** True if files are gone because old backups were just deleted. */
+  readonly isPruned?: boolean
+}
+
 /** Finds damage in a repository, and repairs it where that is possible. */
 export class RepositoryCheck {
   #slice: Promise<Result<void, Failure>> | undefined
@@ -30,11 +37,25 @@ export class RepositoryCheck {
     this.damage = path.isAbsolute(repository.address) ? new ResticDamage(repository.address) : undefined
   }
 
-  /** Checks that nothing is missing in the repository, and reads a part of its data, a different one each day. */
+  /** Checks that nothing is missing in the repository, and reads the parts of its data for today and the days that were missed. */
   slice(): Promise<Result<void, Failure>> {
-    const slice = `${(Math.floor(this.repository.clock.now() / DAY_MS) % SLICES) + 1}/${SLICES}`
-    this.#slice ??= this.read([this.repository.memory.isDamaged ? '--read-data' : `--read-data-subset=${slice}`])
+    this.#slice ??= this.#readSlices()
     return this.#slice
+  }
+
+  async #readSlices(): Promise<Result<void, Failure>> {
+    const {clock, memory} = this.repository
+    const today = Math.floor(clock.now() / DAY_MS)
+    const count = Math.max(1, today - (memory.readDay ?? today))
+    const isAll = memory.isDamaged || count >= SLICES
+    const days = Array.from({length: isAll ? 1 : count}, (_, at) => today - count + 1 + at)
+    for (const day of days) {
+      const read = await this.read([isAll ? '--read-data' : `--read-data-subset=${(day % SLICES) + 1}/${SLICES}`])
+      if (read.isErr()) return read
+      memory.readDay = isAll ? today : day
+    }
+
+    return ok()
   }
 
   /** Reads a part of the repository. Damaged data is taken out of it, so that the next backups store it again. */
@@ -95,23 +116,23 @@ export class RepositoryCheck {
 
   /**
    * Reads the files that were written or changed since this was last done, and returns whether some were damaged. The first time,
-   * it only remembers what there is.
-   * @param mostBytes fail if there is more to read
+   * it only remembers what there is. If files are gone, restic checks what lacks them.
    */
-  readChanged(mostBytes = Infinity): Promise<Result<boolean, Failure>> {
+  readChanged(options: ChangeOptions = {}): Promise<Result<boolean, Failure>> {
     const read = this.#changed
-      .then(() => this.#readChanged(mostBytes))
+      .then(() => this.#readChanged(options))
       .catch((error: Error) => fail('task-failed', `cannot read ${this.repository.address}: ${error.message}`))
     this.#changed = read
     return read
   }
 
-  async #readChanged(mostBytes: number): Promise<Result<boolean, Failure>> {
+  async #readChanged({isPruned = false, mostBytes = Infinity}: ChangeOptions): Promise<Result<boolean, Failure>> {
     const {damage} = this
     if (damage === undefined) return ok(false)
     const {address, memory} = this.repository
     const files = damage.files()
-    const {readUntil = Infinity} = memory
+    const times = [...files.map(({changedAt}) => changedAt), ...damage.indexTimes()]
+    const {fileCount = 0, readUntil = Infinity} = memory
     const changed = files.filter(({changedAt}) => changedAt > readUntil)
     const bytes = changed.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
     if (bytes > mostBytes) {
@@ -120,9 +141,11 @@ export class RepositoryCheck {
 
     const damaged = await damage.among(changed.map(({id}) => id))
     const isDamaged = damaged.length > 0 || memory.isDamaged
-    const repaired = isDamaged ? await this.#takeOut(damage, damaged) : ok()
+    const areGone = !isPruned && times.filter((time) => time <= readUntil).length < fileCount
+    const repaired = isDamaged ? await this.#takeOut(damage, damaged) : areGone ? await this.read([]) : ok()
     if (repaired.isErr()) return err(repaired.error)
-    memory.readUntil = files.reduce((latest, {changedAt}) => Math.max(latest, Math.ceil(changedAt)), 0)
+    memory.readUntil = times.reduce((latest, time) => Math.max(latest, Math.ceil(time)), 0)
+    memory.fileCount = times.length
     return ok(damaged.length > 0)
   }
 

@@ -33,6 +33,13 @@ export class ResticDamage {
     })
   }
 
+  /** Returns when each index was last changed. Without them, restic does not find the data. */
+  indexTimes(): number[] {
+    const folder = path.join(this.repository, 'index')
+    const names = fs.existsSync(folder) ? fs.readdirSync(folder).filter((name) => idsIn(name)[0] === name) : []
+    return names.flatMap((name) => fs.lstatSync(path.join(folder, name), {throwIfNoEntry: false})?.ctimeMs ?? [])
+  }
+
   /** Reads these files, except for those that do not exist, and returns the damaged ones. */
   async among(ids: Iterable<string>): Promise<readonly string[]> {
     const damaged: string[] = []

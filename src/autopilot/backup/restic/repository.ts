@@ -24,6 +24,10 @@ export interface RepositoryMemory {
   isDamaged: boolean
   /** When the newest of the files was changed that were read. Only for repositories on this computer. */
   readUntil?: number | undefined
+  /** How many files with data and indexes there were then. */
+  fileCount?: number | undefined
+  /** The day, counted from 1970, up to which the daily parts of the repository were read. */
+  readDay?: number | undefined
   remember(id: string): void
 }
 

@@ -67,6 +67,7 @@ export function backupFrom(service: ServiceSettings, snapshot: Snapshot, key: Si
     ...{id, service: service.name, run: valueOf('run') ?? '', time: Date.parse(time), sizeBytes, checksum: id},
     trust: key?.check(signedPart(snapshot, others), valueOf(SIGNATURE)) ?? 'unsigned',
     ...defined({computer: hostname, host: valueOf('host'), volume: valueOf('volume'), parts}),
+    ...(valueOf('counts') !== undefined && {counts: valueOf('counts') === 'true'}),
   }
 }
 

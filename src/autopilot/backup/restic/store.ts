@@ -11,6 +11,7 @@ import type {ServiceSettings} from '../../settings/settings.js'
 import type {FileStore, MakeOptions} from '../../settings/store.js'
 import {betweenCommands, pathsOf, restoreWritten} from '../host-files.js'
 import {changed} from '../manifest.js'
+import {drained} from '../packing.js'
 import {foreignFile, isBelow, PlaceGuard, restorableRoots} from '../places.js'
 import {RepositoryCheck} from './check.js'
 import {ResticRepository, withoutLogin} from './repository.js'
@@ -19,6 +20,10 @@ import {SnapshotWriter} from './write.js'
 
 /** How much is read while somebody waits for the list of backups: about two minutes on a hard disk. */
 export const MOST_CHANGED_BYTES = 2e10
+
+/** What restic says about data that is damaged or gone. */
+const UNREADABLE =
+  /ciphertext verification failed|not found in (?:repository|index)|invalid (?:data|hash)|<data\/.*(?:not exist|no such file)/
 
 /**
  * Backups of files in a restic repository, which stores equal data only once. Local files are stored individually. Those of
@@ -32,7 +37,7 @@ export class ResticStore extends ResticRepository implements FileStore {
 
   async make(
     service: ServiceSettings,
-    {backupFolders, earlier, isOurs = () => false, others, run}: MakeOptions,
+    {backupFolders, counts, earlier, isOurs = () => false, others, run}: MakeOptions,
   ): Promise<Result<ServiceBackup, Failure>> {
     const prepared = await this.prepare(true)
     if (prepared.isErr()) return err(prepared.error)
@@ -56,6 +61,7 @@ export class ResticStore extends ResticRepository implements FileStore {
     // restic also keeps snapshots of incomplete sources, so a snapshot counts as a backup only after its tag was changed here.
     const {id, parts, sizeBytes} = made.value
     const facts = [`size=${sizeBytes}`, ...(parts === undefined ? [] : [partsTag(parts)])]
+    if (counts !== undefined) facts.push(`counts=${counts(made.value)}`)
     const read = await this.readBack()
     const isWhole = read.isErr() ? read : await this.#checks.whole(id)
     const finished = isWhole.isErr() ? isWhole : await this.tag(id, [COMPLETE, ...own, ...facts])
@@ -133,7 +139,7 @@ export class ResticStore extends ResticRepository implements FileStore {
   async readChanged(): Promise<Result<void, Failure>> {
     const prepared = await this.prepare()
     if (prepared.isErr()) return prepared.error.kind === 'not-found' ? ok() : prepared
-    this.#changed ??= this.#checks.readChanged(MOST_CHANGED_BYTES)
+    this.#changed ??= this.#checks.readChanged({mostBytes: MOST_CHANGED_BYTES})
     return (await this.#changed).map(() => undefined)
   }
 
@@ -182,7 +188,16 @@ export class ResticStore extends ResticRepository implements FileStore {
     const ended = await restic.ended
     // If restic has ended early, its own message says more.
     const failed = problem !== undefined && !ended.code ? problem : failureOfProgram(dump.value, ended)
-    return failed === undefined ? ok(undefined) : err(failed)
+    return failed === undefined ? ok(undefined) : err(await this.#explained(failed))
+  }
+
+  /** Returns why a backup could not be read, as `check-failed` if it is damaged. No later backup may refer to that damage. */
+  async #explained(failed: Failure): Promise<Failure> {
+    if (!UNREADABLE.test(failed.message)) return failed
+    // To read a whole repository in the cloud would hold up the restore from another place.
+    if (this.#checks.damage === undefined) this.memory.isDamaged = true
+    else if ((await this.#checks.read(['--read-data'])).isErr()) return failed
+    return failure('check-failed', `the backup is damaged: ${failed.message}`)
   }
 
   async restore(
@@ -202,8 +217,12 @@ export class ResticStore extends ResticRepository implements FileStore {
       if (placed.isErr()) return err(placed.error)
       const checked = target === undefined ? await this.#checkLinks(id, paths) : ok()
       if (checked.isErr()) return err(checked.error)
+      // restic would overwrite a file before it finds that its data is damaged.
+      const read = target === undefined ? await this.read(service, backup, drained) : ok()
+      if (read.isErr()) return read
       const sparse = (await this.isSince(15)) ? ['--sparse'] : []
-      return (await this.run(['restore', id, '--target', target ?? '/', ...sparse])).map(() => undefined)
+      const restored = await this.run(['restore', id, '--target', target ?? '/', ...sparse])
+      return restored.isOk() ? ok() : err(target === undefined ? restored.error : await this.#explained(restored.error))
     }
 
     const dump = await this.program(['dump', id, archive])
@@ -221,7 +240,7 @@ export class ResticStore extends ResticRepository implements FileStore {
     tar.process.stdout.resume()
     await pipeline(restic.process.stdout, tar.process.stdin).catch(() => {})
     const failed = failureOfProgram(dump.value, await restic.ended) ?? failureOfProgram(unpack, await tar.ended)
-    return failed === undefined ? ok(undefined) : err(failed)
+    return failed === undefined ? ok(undefined) : err(target === undefined ? failed : await this.#explained(failed))
   }
 
   /** Fails if a snapshot has files outside of the folders of its service: whoever can write to the repository could have put them there. */
@@ -274,7 +293,9 @@ export class ResticStore extends ResticRepository implements FileStore {
   ): Promise<Result<void, Failure>> {
     const deleted = await this.run(['forget', '--prune', ...backups.map(({id}) => id)])
     // restic has written again what other backups need.
-    return deleted.isErr() ? err(deleted.error) : (await this.#checks.readChanged()).map(() => undefined)
+    return deleted.isErr()
+      ? err(deleted.error)
+      : (await this.#checks.readChanged({isPruned: true})).map(() => undefined)
   }
 
   /** Checks that nothing is missing in the repository, and reads a part of its data, a different one each day. */

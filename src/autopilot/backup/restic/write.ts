@@ -65,9 +65,13 @@ export class SnapshotWriter {
     // restic 0.14 does not fail if one of several folders is missing, so they are checked here.
     const before = await pathsOf(service, this.repository.programs)
     if (before.isErr()) return err(before.error)
-    const names = await withInnerParts(service, before.value, this.repository.programs, circumstances)
+    const backupFolders = this.#own(circumstances)
+    const names = await withInnerParts(service, before.value, this.repository.programs, {
+      ...circumstances,
+      backupFolders,
+    })
     if (names.isErr()) return err(names.error)
-    const own = backupsAmong(before.value, this.#own(circumstances), service)
+    const own = backupsAmong(before.value, backupFolders, service)
     if (own.isErr()) return err(own.error)
     const excludes = [...own.value.map((one) => exactly(one)), ...service.exclude].map((one) => `--exclude=${one}`)
     const store = async (options: readonly string[]): Promise<Result<Stored, Failure>> => {

@@ -1,23 +1,19 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
+import {ResultAsync} from 'neverthrow'
 
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {defined} from '../../../domain/defined.js'
-import {backupFlags, chosenBackup, restorePath} from '../../../autopilot/cli/chosen-backup.js'
+import {backupFlags, chosenBackup, restoreGuest, restorePath, withCopies} from '../../../autopilot/cli/chosen-backup.js'
 import {fileRestoreText, filesText} from '../../../autopilot/cli/run-words.js'
 import {hasFiles} from '../../../autopilot/copies/chosen-files.js'
-import {GuestArchives} from '../../../autopilot/copies/guests.js'
 import type {FoundBackup} from '../../../autopilot/backup/check.js'
 import {isGuestService} from '../../../autopilot/services/list.js'
 import type {ServiceSettings} from '../../../autopilot/settings/settings.js'
 import type {Autopilot} from '../../../autopilot/autopilot.js'
 import {FileRestore} from '../../../autopilot/backup/restore.js'
 import {RestoreRuns} from '../../../autopilot/backup/restore-runs.js'
-import {planGuestRestore} from '../../../autopilot/backup/restore-guest.js'
-import {restoreSteps, restoredText} from '../../../cli/backup/restore-text.js'
-import {parseBackupVolume} from '../../../domain/backup/backup.js'
-import {guestLabel, nameOf} from '../../../domain/guest.js'
 import {carryOut} from '../../../cli/change.js'
 
 interface RestoreFlags {
@@ -79,11 +75,14 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
       autopilot.part(FileRestore).plan(service, backup, {target, isNamed: flags.backup !== undefined}),
     )
     const {from, id} = backup
-    const recorded = autopilot.part(RestoreRuns).recorded(plan, service, {from: backup, inPlace, ...defined({target})})
-    return carryOut(this, recorded, flags, {
+    const restore = (one: FoundBackup) =>
+      autopilot.part(RestoreRuns).recorded(plan, service, {from: one, inPlace, ...defined({target})})
+    const apply: typeof plan.apply = (wait) =>
+      new ResultAsync(withCopies(this, autopilot, {service, backup, flags}, (one) => restore(one).apply(wait)))
+    return carryOut(this, {...plan, apply}, flags, {
       planned: () => fileRestoreText(service, backup, target),
-      done: () =>
-        `${service.name}: restored ${id}${target === undefined ? '' : ` to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`}`,
+      done: (done) =>
+        `${service.name}: restored ${done.backup}${target === undefined ? '' : ` to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`}`,
       progress: `restore ${id}`,
       nameKey: 'target',
       ...(target === undefined && {
@@ -103,24 +102,6 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
       return restorePath(this, autopilot, service, backup, {...flags, wanted})
     if (to !== undefined || wanted !== undefined)
       this.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
-    const choice = {inPlace: flags['in-place'], ...defined({as: flags.as})}
-    const isAway = parseBackupVolume(backup.id) === undefined
-    if (isAway && flags['dry-run'])
-      return this.present(choice, {text: `would bring ${backup.volume} back to the cluster, and restore it`})
-    if (isAway) this.progress.start(`bring ${backup.volume} back to the cluster`)
-    const id = isAway ? await this.unwrap(autopilot.part(GuestArchives).bringBack(service, backup)) : backup.id
-    const plan = await this.unwrap(planGuestRestore(await this.unwrap(autopilot.cluster()), service, id, choice))
-    const recorded = autopilot.part(RestoreRuns).recorded(plan, service, {...choice, from: {...backup, id}})
-    const {target} = plan.prepared
-    const restored = await carryOut(this, recorded, flags, {
-      planned: () => restoreSteps(plan.prepared),
-      done: restoredText,
-      progress: `restore ${id}`,
-      ...(target !== undefined && {question: `Overwrite ${guestLabel(target)}?`, answer: nameOf(target)}),
-    })
-    // After a failure it stays, so that the restore can be continued.
-    const left = isAway ? (await autopilot.part(GuestArchives).remove(id)).map(() => undefined).unwrapOr(id) : undefined
-    if (left !== undefined) await this.warning(`${left} is not needed any more, but could not be deleted`)
-    return restored
+    return restoreGuest(this, autopilot, service, backup, flags)
   }
 }

@@ -272,11 +272,12 @@ describe('copies', function () {
     lab.write('photos/new.jpg', 'new')
     await lab.run('backup', 'run')
     lab.damage('main/photos')
-    const restore = () => lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
-    expect((await restore()).exitCode).to.equal(10)
-    fs.rmSync(lab.at('photos/new.jpg'))
-    expect((await restore()).stderr).to.contain('using the copy in usb')
-    expect(fs.readFileSync(lab.at('photos/new.jpg'), 'utf8')).to.equal('new')
+    // The first time, the damage is not known yet.
+    for (const warning of [/damaged.*; using the copy in usb/, /^warning: using the copy in usb/]) {
+      fs.rmSync(lab.at('photos/new.jpg'))
+      expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).stderr).to.match(warning)
+      expect(fs.readFileSync(lab.at('photos/new.jpg'), 'utf8')).to.equal('new')
+    }
   })
 
   it('that somebody has replaced by older ones are not verified, but made again', async () => {
@@ -653,7 +654,8 @@ describe('copies', function () {
 
   it('of guests on a backup server come with its address and key in the recovery kit', async () => {
     const archives = new GuestArchiveLab(await startCluster())
-    const key = '{"kdf":null,"data":"secret"}'
+    const key = '{"kdf":null,"data":"secret","fingerprint":"aa:bb"}'
+    lab.write('key', key)
     const cat = `#!/bin/sh\ncase $1 in */vault.enc) echo '${key}' ;; */vault.pw) echo secret ;; *) exit 1 ;; esac\n`
     fs.writeFileSync(archives.at('cat'), cat, {mode: 0o755})
     const run = (...argv: string[]) =>
@@ -666,15 +668,12 @@ describe('copies', function () {
       'pbs',
       'vault',
       ...server,
-      '--trusted-certificate',
+      ...['--trusted-certificate', '--encryption-key-file', lab.at('key')],
       '--password-stdin',
     )
     expect(added.exitCode, added.stderr).to.equal(0)
     const services = [{name: 'db', type: 'vm'}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'vault'}, services}))
-    const storages = archives.cluster.simulator.world.store.of('storages')
-    const vault = storages.get('vault')!
-    storages.put('vault', {...vault, config: {...vault.config, 'encryption-key': 'aa:bb'}})
     expect((await run('autopilot', 'backup', 'run')).exitCode).to.equal(0)
     const isSafe = async () => (await run('autopilot', 'status', '--lost', 'home')).exitCode === 0
     const isReminded = async () => (await run('autopilot', 'status')).stderr.includes('key of vault may be only on')

@@ -155,6 +155,8 @@ function readOptions(type: string, params: Params): {[option: string]: PropertyR
   for (const [option, value] of Object.entries(params)) {
     if (NOT_OPTIONS.has(option) || value === undefined || value === null) continue
     if (optionKind(type, option) === 'unknown') die(`unexpected property '${option}'`)
+    // Of a key, the configuration has the fingerprint (docs/proxmox/backups.md, "Encryption keys").
+    if (option === 'encryption-key') options[option] = /"fingerprint":\s*"([^"]+)"/.exec(String(value))?.[1] ?? 1
     if (SECRET_OPTIONS.has(option)) continue
     const text = Array.isArray(value) ? value.join(',') : String(value)
     options[option] = BOOLEANS.has(option) ? (/^(?:1|on|true|yes)$/i.test(text) ? 1 : 0) : checked(type, option, text)

@@ -42,16 +42,13 @@ export async function chosenBackup(
   command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-  flags: Chosen,
+  {backup: id, before, from}: Chosen,
 ): Promise<FoundBackup> {
-  const backup = await command.unwrap(choose(autopilot, service, flags))
-  for (const doubt of doubtsAbout(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
+  const now = autopilot.timing.now()
+  const wanted = {before: before === undefined ? undefined : momentAt(before, now).getTime(), id, from}
+  const backup = await command.unwrap(autopilot.part(CopyChoice).choose(service, defined(wanted)))
+  for (const doubt of doubtsAbout(backup, now, from)) await command.warning(doubt)
   return backup
-}
-
-function choose(autopilot: Autopilot, service: ServiceSettings, {backup: id, before, from}: Chosen) {
-  const latest = before === undefined ? undefined : momentAt(before, autopilot.timing.now()).getTime()
-  return autopilot.part(CopyChoice).choose(service, defined({before: latest, id, from}))
 }
 
 /**
@@ -64,16 +61,17 @@ export async function withCopies<T>(
   {backup, flags, service}: {readonly service: ServiceSettings; readonly backup: FoundBackup; readonly flags: Chosen},
   use: (backup: FoundBackup) => PromiseLike<Result<T, Failure>>,
 ): Promise<Result<T, Failure>> {
-  const tried = new Set<string | undefined>()
-  for (let one = backup; ;) {
-    tried.add(one.place)
-    const used = await use(one)
-    if (used.isOk() || used.error.kind !== 'check-failed') return used
-    const next = (await choose(autopilot, service, flags)).unwrapOr(undefined)
-    if (next?.run !== backup.run || tried.has(next.place) || next.state !== 'verified') return used
-    await command.warning(`${one.place ?? one.id}: ${used.error.message}; using the copy in ${next.place}`)
-    one = next
+  let [last, used] = [backup, await use(backup)]
+  const damage = (): Failure | undefined =>
+    used.isErr() && used.error.kind === 'check-failed' ? used.error : undefined
+  if (damage() === undefined || (flags.from ?? flags.backup) !== undefined) return used
+  for await (const copy of autopilot.part(CopyChoice).copiesOf(service, backup)) {
+    await command.warning(`${last.place ?? last.id}: ${damage()?.message}; using the copy in ${copy.place}`)
+    ;[last, used] = [copy, await use(copy)]
+    if (damage() === undefined) break
   }
+
+  return used
 }
 
 /** Restores one file or folder of a backup. */

@@ -49,23 +49,20 @@ export class CopyChoice {
     // A copy that this computer has signed is better than a backup that anybody may have changed.
     const isGood = (found: Result<FoundBackup, Failure>): boolean =>
       found.isOk() && (choice.id !== undefined || !['damaged', 'unknown'].includes(found.value.state))
-    const {settings, state} = this.autopilot
+    const {state} = this.autopilot
     const least = usual?.isOk() === true && isGood(usual) ? usual.value.time : -Infinity
     // If the newest backup is damaged, its copy is better than an older backup.
     const isNewer = ({time}: {readonly time: number}): boolean => time > least && time <= (choice.before ?? Infinity)
     const hasLost = state.backups(service.name).some((backup) => backup.state === 'damaged' && isNewer(backup))
     if (usual !== undefined && isGood(usual) && (choice.id !== undefined || !hasLost)) return usual
-    const targets = copyTargets(
-      {...settings, services: [{...service, backup: true}]},
-      ({place}) => (from ?? place.name) === place.name,
-    )
+    const targets = this.nearestFirst(service).filter(({place}) => (from ?? place.name) === place.name)
     let best = usual
     const problems: string[] = []
     let newest: FoundBackup | undefined
     // The copies of one run have the same data, although a guest is backed up to each storage at another time.
     const isBetter = ({run, time}: ServiceBackup): boolean =>
       newest === undefined || (choice.id === undefined && run !== newest.run && time > newest.time)
-    for (const target of targets.toSorted((a, b) => distanceOf(a.place.backup) - distanceOf(b.place.backup))) {
+    for (const target of targets) {
       // A place may be slow, so it is not asked if it is known to have nothing better.
       const known = state.backups(target.name)
       if (newest !== undefined && known.length > 0 && !known.some((copy) => isNewer(copy) && isBetter(copy))) continue
@@ -83,6 +80,19 @@ export class CopyChoice {
     return usual?.isErr() === true && problems.length > 0
       ? best.mapErr((failed) => ({...failed, message: [failed.message, ...problems].join('; ')}))
       : best
+  }
+
+  /** Finds the verified copies of a backup in the other places. Each place is asked only when it is needed. */
+  async *copiesOf(service: ServiceSettings, {place, run}: FoundBackup): AsyncGenerator<FoundBackup> {
+    for (const target of this.nearestFirst(service)) {
+      const copies = target.place.name === place ? [] : (await this.list(target)).unwrapOr([])
+      yield* copies.filter((copy) => copy.run === run && copy.state === 'verified')
+    }
+  }
+
+  private nearestFirst(service: ServiceSettings): CopyTarget[] {
+    const targets = copyTargets({...this.autopilot.settings, services: [{...service, backup: true}]})
+    return targets.sort((a, b) => distanceOf(a.place.backup) - distanceOf(b.place.backup))
   }
 }
 

@@ -194,9 +194,11 @@ export class ResticStore extends ResticRepository implements FileStore {
   /** Returns why a backup could not be read, as `check-failed` if it is damaged. No later backup may refer to that damage. */
   async #explained(failed: Failure): Promise<Failure> {
     if (!UNREADABLE.test(failed.message)) return failed
+    // If its disk was removed, nothing is known about the backup.
+    if ((await this.run(['cat', '--no-lock', 'config'])).isErr()) return failed
     // To read a whole repository in the cloud would hold up the restore from another place.
     if (this.#checks.damage === undefined) this.memory.isDamaged = true
-    else if ((await this.#checks.read(['--read-data'])).isErr()) return failed
+    else await this.#checks.read(['--read-data'])
     return failure('check-failed', `the backup is damaged: ${failed.message}`)
   }
 

@@ -125,6 +125,29 @@ describe('copies', function () {
     expect(fs.readFileSync(lab.at('photos/cat.jpg')).equals(photo)).to.equal(true)
   })
 
+  it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {
+    lab.configure([], {backend: 'restic'})
+    lab.write('photos/dog.jpg', randomBytes(400_000))
+    await lab.run('backup', 'run')
+    const pack = execFileSync('find', [lab.at('main/restic/data'), '-size', '+300k'], {encoding: 'utf8'}).split(
+      '\n',
+    )[0]!
+    const data = fs.readFileSync(pack)
+    data[1000] = data[1000]! ^ 1
+    fs.writeFileSync(pack, data)
+    const [{id}] = (await lab.run('backup', 'list')).result
+    for (const to of ['first', 'second']) {
+      const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--to', lab.at(to))
+      expect(result.error.hint).to.contain(`What could be read is in ${lab.at(to)}`)
+      expect(lab.difference(lab.at(to)).trim().split('\n')).to.have.length(1)
+    }
+
+    expect((await lab.run('status', 'photos')).result.backup).to.equal('damaged')
+    expect((await lab.run('backup', 'run')).exitCode).to.equal(0)
+    await lab.run('backup', 'restore', 'photos', '--to', lab.at('third'))
+    expect(lab.difference(lab.at('third'))).to.equal('')
+  })
+
   it('are tried one after the other by a restore', async () => {
     lab.prepareCloud()
     lab.configure([lab.usb, lab.cloud, {name: 'attic', root: lab.at('attic')}])
@@ -136,7 +159,7 @@ describe('copies', function () {
     fs.rmSync(lab.at('usb/photos'), {recursive: true})
     damageCloud()
     const failed = await lab.run('backup', 'restore', 'photos', '--from', 'cloud', '--to', lab.at('again'))
-    expect([failed.exitCode, fs.readdirSync(lab.at('again'))]).to.deep.equal([10, []])
+    expect(failed.exitCode).to.equal(10)
     expect(await lab.copies()).to.include({cloud: 'damaged'})
   })
 

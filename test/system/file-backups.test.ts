@@ -533,6 +533,9 @@ describe('archives of files', () => {
     }
     expect(await leftOut(`${source}/*.log`)).to.deep.equal(['a.log'])
     expect(await leftOut('*.log')).to.deep.equal(['a.log', 'b/a.log'])
+    // The folders above the source do not count.
+    expect(await leftOut('source')).to.deep.equal([])
+    expect(await leftOut('[cs][ao][cu]?*e')).to.deep.equal(['b/c/d/cache'])
     expect(await leftOut('.*')).to.deep.equal(['.git'])
     expect(await leftOut(`${source}/**/cache`)).to.deep.equal(['b/c/d/cache'])
   })
@@ -665,6 +668,22 @@ describe('archives of files', () => {
     for (const day of ['2026-01-02', '2026-01-03', '2026-01-04']) expect(await losses(day, 'seq 9999')).to.equal('')
     expect(earlier[0]?.parts?.map(({name}) => name)).to.deep.equal([source, `${source}/*/db-*.sql.gz`])
     expect(await losses('2026-01-05', 'seq 99')).to.contain('db-*.sql.gz has only')
+  })
+
+  it('tell dumps with numbers apart, and take no logs or weekly copies for missing dumps', async () => {
+    const source = path.join(folder, 'source')
+    fs.mkdirSync(path.join(source, 'weekly'), {recursive: true})
+    const earlier: ServiceBackup[] = []
+    const losses = async (run: string, first: string, isSunday: boolean) => {
+      const pre = `cd ${source}; ${first} >pg-5432.sql; seq 9 >pg-5433.sql; seq 9 >db-$$.sql; seq ${isSunday ? 999 : 1} | gzip >a.1.gz
+        rm -f weekly/*; if ${isSunday}; then seq 9 >weekly/all-$(date +%F).sql; fi; : rm *.gz $name.gz`
+      const made = (await store.make(service([source], {pre}), {run, accept: false, earlier}))._unsafeUnwrap()
+      const found = lossesOf(made, earlier).filter((loss) => !/^\S+source[ ,]/.test(loss))
+      earlier.unshift(made)
+      return found
+    }
+    for (const run of ['sun', 'again', 'mon']) expect(await losses(run, 'seq 9', run !== 'mon')).to.deep.equal([])
+    expect((await losses('tue', 'true', false)).join()).to.contain('pg-5432.sql is empty')
   })
 
   it('have the copy of a database whatever is excluded', async () => {

@@ -103,14 +103,13 @@ export class FileRestore {
     const ready = await beforeRestore?.(service, programs)
     if (ready?.isErr() === true) return ready
     if (target !== undefined) fs.mkdirSync(target, {recursive: true, mode: 0o700})
-    const wasEmpty = target !== undefined && fs.readdirSync(target).length === 0
     const stored = await store.value.restore(service, backup, target)
     if (stored.isErr() && stored.error.kind === 'check-failed') {
       // The files may also be refused because the service has other folders now.
       const kind = stored.error.details?.['reason'] === 'foreign-file' ? 'task-failed' : 'check-failed'
       await this.autopilot.part(BackupCheck).judge(service, backup, {...stored.error, kind})
-      // Nobody can tell which of these files are right.
-      if (wasEmpty) await emptyOut(target, programs)
+      if (target !== undefined && fs.readdirSync(target).length > 0)
+        return err({...stored.error, hint: `What could be read is in ${target}; the files named here are incomplete`})
     }
 
     // A backup is read completely before anything is changed.
@@ -128,13 +127,13 @@ export class FileRestore {
   }
 }
 
-/** The folder itself stays, because a disk may be mounted there. */
-async function emptyOut(folder: string, programs: Programs): Promise<void> {
+/** Deletes what a restore has left in a folder. The folder itself stays, because a disk may be mounted there. */
+export async function emptyOut(folder: string, programs: Programs): Promise<void> {
   await unlockFiles(folder, programs)
   for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
 }
 
-function isEmptyOrNew(target: string): Result<void, Failure> {
+export function isEmptyOrNew(target: string): Result<void, Failure> {
   const isFree = !fs.existsSync(target) || (fs.statSync(target).isDirectory() && fs.readdirSync(target).length === 0)
   return isFree
     ? ok(undefined)

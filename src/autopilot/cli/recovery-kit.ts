@@ -95,7 +95,12 @@ export async function recoveryKit(
       ...storages.steps,
       ...(key === undefined
         ? []
-        : [{why: 'Recognise your backups', command: `install -D -m 600 ${KEY} ~/.config/homelab/secrets/${KEY}`}]),
+        : [
+            {
+              why: 'Install the key that shows that the backups are yours, and unchanged',
+              command: `install -D -m 600 ${KEY} ~/.config/homelab/secrets/${KEY}`,
+            },
+          ]),
       ...ssh.steps,
       {why: 'See what is there', command: `homelab autopilot backup list --file ${FILE}`},
       ...stored.map((service) => ({why: `Restore ${service.name}`, command: restoreCommand(service)})),

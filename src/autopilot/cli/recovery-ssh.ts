@@ -8,7 +8,7 @@ import type {BackupSettings} from '../settings/settings.js'
 
 const FILE = 'ssh-config'
 const HOSTS = 'ssh-known-hosts'
-/** The keys that ssh offers to every host. They open much more than the backups, so they are not put on paper. */
+/** Keys with the usual names, like those that ssh offers to every host, open much more than the backups, so they are not put on paper. */
 const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
 /** `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab` */
 const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
@@ -39,8 +39,9 @@ export async function sshInKit(
       const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
         valuesOf(key).flatMap((value) => (value === known[key] ? [] : `${key} ${value}`)),
       )
+      const general = (await settingsOf(['any-other-host.invalid'], programs))('identityfile')
       const [text] = valuesOf('identityfile').flatMap((file) =>
-        GENERAL_KEY.test(file) ? [] : (smallText(atHome(file)) ?? []),
+        GENERAL_KEY.test(file) || general.includes(file) ? [] : (smallText(atHome(file)) ?? []),
       )
       const key = text === undefined ? undefined : {name: `${name}.key`, text}
       if (key !== undefined) own.push(`identityfile ~/.ssh/${key.name}`)

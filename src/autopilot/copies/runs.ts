@@ -197,6 +197,19 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     })
   }
 
+  /** Returns a sentence for each place that is there, but lacks backups that it should have got, e.g. a disk that was away. */
+  reminders(targets: readonly CopyTarget[]): string[] {
+    const {state} = this.autopilot
+    const looks = state.looks()
+    const behind = this.due().filter(
+      ({name}) => targets.some((one) => one.name === name) && !looks.get(name)?.problem && !state.isRunning(name),
+    )
+    return [...new Set(behind.map(({place}) => place.name))].map((name) => {
+      const names = behind.flatMap(({place, service}) => (place.name === name ? service.name : [])).join(', ')
+      return `${name} lacks the newest backup of ${names}; to copy it: homelab autopilot backup copy --to ${name}`
+    })
+  }
+
   /**
    * Looks for the copies of services, and reads a part of them once a day. Records what was found.
    * @param mostBytes leave what is larger to the next run, because somebody is waiting

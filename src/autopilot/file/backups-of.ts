@@ -85,12 +85,18 @@ function syncJobs({proxmox_backup_server: source}: RawBackup) {
   })
 }
 
+const SYNC_KEYS = /^(?:name|place|schedule|target_datastore|target_server)$/
 const RESTIC_KEYS = /^(?:repository|environment_file)/
 
 /** Returns the keys of `backup` that the other ones make useless, and why. */
 export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
-  return Object.keys(raw).flatMap((key) => {
+  const ofJobs = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
+    Object.keys(job)
+      .filter((key) => !SYNC_KEYS.test(key))
+      .map((key) => [`backup.proxmox_backup_server.sync_jobs.${at}.${key}`, 'set it on the backup server'] as const),
+  )
+  const own = Object.keys(raw).flatMap((key) => {
     const why =
       !isRestic && RESTIC_KEYS.test(key)
         ? 'it needs backend: restic'
@@ -99,6 +105,7 @@ export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: 
           : undefined
     return why === undefined ? [] : [[`backup.${key}`, why] as const]
   })
+  return [...own, ...ofJobs]
 }
 
 /** Returns the commands for copies between Proxmox Backup Servers, which only these servers can make. */

@@ -126,7 +126,7 @@ const destination = z.strictObject({
   ...z.partial(z.omit(copy, {name: true, root: true})).shape,
 })
 
-const syncJob = z.strictObject({
+const syncJob = z.looseObject({
   name: z.optional(described(serviceName, 'Name of the place; by default that of its datastore.')),
   target_server: text,
   target_datastore: serviceName,

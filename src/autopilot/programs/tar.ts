@@ -24,10 +24,11 @@ interface Selection {
  * @param root folder to which the paths are relative
  */
 export function packingProgram(
-  {always = [], exclude, host, paths}: Selection,
+  {always = [], exclude: given, host, paths}: Selection,
   excludedPaths: readonly string[] = [],
   root = '/',
 ): Program {
+  const exclude = patternsBelow(paths, given)
   const isPath = (pattern: string): boolean => pattern.startsWith('/')
   const anchored = [...excludedPaths.map((path) => exactly(path)), ...exclude.filter((pattern) => isPath(pattern))]
   const selected = [
@@ -58,6 +59,20 @@ export function unpackingProgram(target: string, host: Program['host']): Program
       ...[...ATTRIBUTES, `--directory=${target}`],
     ],
   }
+}
+
+/**
+ * Returns patterns for tar and restic that leave out only what is inside of some folders: as it is, `cache` would also leave out
+ * all of /mnt/cache/app.
+ */
+export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
+  return patterns.flatMap((pattern) => {
+    const text = pattern
+      .replaceAll(/[$()+.^{|}\\]/g, '\\$&')
+      .replaceAll(/\*+|\[.+?\]|[?[\]]/g, (found) => (found[0] === '*' ? '[^/]*' : '[^/]'))
+    const isAbove = !pattern.startsWith('/') && paths.some((path) => new RegExp(`/${text}(?:/|$)`).test(path))
+    return isAbove ? paths.flatMap((path) => ['', '**/'].map((deep) => `${exactly(path)}/${deep}${pattern}`)) : pattern
+  })
 }
 
 /** Returns a pattern that matches only this path, for tar and restic. */

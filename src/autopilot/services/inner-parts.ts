@@ -42,7 +42,10 @@ const DUMP = new RegExp(`\\.(?:${Object.keys(HOLLOW).join('|')}|bak|tar|zip)$`)
 
 /** Variables and commands in a word of a shell. */
 const FILLED_IN = /\$\([^()\n]*\)|`[^`\n]*`|\$\{[^}\n]*\}|\$\w+/g
-const DATE = /\d[\d_.:T-]{2,}\d/g
+/** Dates with or without a time, and seconds since 1970. */
+const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g
+/** Names that are surely those of dumps. `$name.gz` could also be a log that was just rotated. */
+const DISTINCT = /^[^*]*$|^[^.]*[a-z]|\.(?:archive|dump|sql)\b/i
 
 /** Volumes of Docker. New ones may be empty for long, e.g. those for caches. */
 const VOLUME = /\/volumes\/[^/]+\/_data$/
@@ -72,7 +75,7 @@ export async function withInnerParts(
   const written = begun === undefined ? [] : await writtenSince(begun - TOLERANCE, {host, names, paths, programs})
   const dumps = dumpParts(written ?? [], names, paths)
   const isOld = (file: string): boolean =>
-    names.has(path.basename(file)) && written !== undefined && ![...dumps.values()].includes(file)
+    names.has(path.basename(file)) && written !== undefined && ![...dumps].flat().includes(file)
   // Some dumps are not written every time.
   const [unwritten = [], before = []] = earlier.map(({parts = []}) =>
     parts.flatMap((part) => (part.leftOut === UNWRITTEN ? part.name : [])),
@@ -81,7 +84,8 @@ export async function withInnerParts(
   // A dump may have another name since pre was changed.
   const wanted = last.filter((file) => !DUMP.test(file) || names.has(path.basename(file)))
   const old = wanted.filter((file) => isOld(file))
-  const stale = old.find((file) => isDaily(file))
+  // Scripts that date their dumps often add others on some days.
+  const stale = old.find((file) => isDaily(file) && (!file.includes('*') || dumps.size === 0))
   if (stale !== undefined) {
     return fail('check-failed', `${stale} is old: pre has not written it, as it did for earlier backups of ${name}`, {
       hint: `Check the command in pre. If that is as it should be: homelab autopilot backup run ${name} --accept-changes`,
@@ -118,16 +122,16 @@ export async function withInnerParts(
 
 /** Returns the names of the dumps in shell commands, with `*` for what is filled in, e.g. `app-*.sql` for `app-$(date +%F).sql`. */
 function dumpNames(commands: string): ReadonlySet<string> {
-  const words = [commands, commands.replaceAll(/["']/g, '').replaceAll(FILLED_IN, '*')].flatMap((text) =>
-    text.split(WORDS),
-  )
+  // Patterns of the shell name files that are there already, e.g. old ones to delete.
+  const plain = commands.replaceAll('*', '?')
+  const words = [plain, plain.replaceAll(/["']/g, '').replaceAll(FILLED_IN, '*')].flatMap((text) => text.split(WORDS))
   const names = words.map((word) => path.basename(word).replaceAll(/\*+/g, '*'))
-  return new Set(names.filter((name) => DUMP.test(name) && /^[\w*][\w*.-]*$/.test(name)))
+  return new Set(names.filter((name) => DUMP.test(name) && /^[\w*][\w*.-]*$/.test(name) && DISTINCT.test(name)))
 }
 
 /**
- * Returns the part that each written file is. Its name stays the same from day to day, so it has `*` for dates, and for what
- * `names` leave open. Of files that differ only in their date, the last one counts.
+ * Returns the part that each written file is. Its name stays the same from day to day, so it has `*` for folders named by dates,
+ * and for what `names` leave open. Of files that differ only in their date, the last one counts.
  */
 function dumpParts(
   files: readonly string[],
@@ -136,14 +140,16 @@ function dumpParts(
 ): Map<string, string> {
   const fits = (name: string, pattern: string): boolean =>
     new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
+  const undated = (folder: string): string => (/^\d[\d_.-]*$/.test(folder) ? '*' : folder.replaceAll(DATE, '*'))
   const newest = new Map(files.toSorted().map((file) => [file.replaceAll(DATE, '*'), file]))
   return new Map(
     [...newest.values()].flatMap((file) => {
       const root = roots.find((one) => isWithin(file, one)) ?? file
       const name = path.basename(file)
       const pattern = names.has(name) ? name : [...names].find((one) => fits(name, one))
-      if (root === file || pattern === undefined || /\.log\b/.test(name)) return []
-      return [[file, path.join(root, path.dirname(path.relative(root, file)).replaceAll(DATE, '*'), pattern)]]
+      if (root === file || pattern === undefined) return []
+      const folders = path.dirname(path.relative(root, file)).split('/')
+      return [[file, path.join(root, ...folders.map((folder) => undated(folder)), pattern)]]
     }),
   )
 }

@@ -36,8 +36,8 @@ export function checkBackupFolder(
     const found = fs.existsSync(file) ? readRegular(file, MOST_BYTES).trim() : undefined
     if (known !== undefined && found !== known && !accept) {
       return err(
-        failure('refused', `${root} is not the folder that earlier backups are in`, {
-          hint: `Check whether its disk is mounted${create ? `. To use the folder as it is: homelab autopilot backup ${verb} --accept-changes` : ''}`,
+        failure('refused', `${root} is not the folder that earlier backups are in; is its disk connected?`, {
+          hint: `Check whether its disk is mounted${create ? `. For a new disk, once it is mounted: homelab autopilot backup ${verb} --accept-changes` : ''}`,
           details: {reason: 'folder-away', root},
         }),
       )

@@ -24,6 +24,8 @@ export interface Column<Row> {
   readonly isId?: boolean
   /** A sentence, which is shortened last. */
   readonly isText?: boolean
+  /** A text that must be read completely: if the table is too wide, it is printed below it. */
+  readonly isFootnote?: boolean
 }
 
 /** The value at a path such as `placement.node`; undefined if a part of the path does not exist. */

@@ -33,6 +33,14 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
     const width = lines.reduce((widest, line) => Math.max(widest, textWidth(line)), 0)
     return {column, lines, right, width}
   })
+  const lineWidth = measured.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length)
+  const isTooWide = lineWidth > (options.maxWidth ?? Infinity) && options.mayDrop !== false
+  const below = isTooWide ? columns.find(({isFootnote}) => isFootnote) : undefined
+  if (below !== undefined && below !== columns[0]) {
+    const others = columns.filter((column) => column !== below)
+    return renderTable(rows, others, options) + footnotes(rows, columns[0]!, below)
+  }
+
   const shown = fit(measured, options)
   const {paint} = options
   const line = (i: number): string =>
@@ -46,6 +54,17 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
       .join(GAP)
       .trimEnd()
   return (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
+}
+
+/** Returns the texts of a column as paragraphs, each once, with the names of its rows. */
+function footnotes<Row>(rows: readonly Row[], name: Column<Row>, column: Column<Row>): string {
+  const names = new Map<string, string[]>()
+  for (const row of rows.filter((one) => fieldAt(one, column.key) !== undefined)) {
+    const text = cellText(row, column)
+    names.set(text, [...(names.get(text) ?? []), cellText(row, name)])
+  }
+
+  return [...names].map(([text, all]) => `\n${all.join(', ')}: ${text}\n`).join('')
 }
 
 /** Prints a single object as lines of `label  value`. Fields without a value are omitted. */

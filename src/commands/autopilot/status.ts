@@ -50,6 +50,7 @@ export default class AutopilotStatus extends AutopilotCommand {
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
     await this.warnOfUnlisted(autopilot)
     for (const reminder of await kitReminders(autopilot)) this.note(reminder)
+    for (const reminder of autopilot.part(CopyRuns).reminders(copies)) this.note(reminder)
     await this.deliver(autopilot)
     const all = serviceStatus(settings, state, timing.now(), health.last())
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
@@ -81,7 +82,7 @@ export default class AutopilotStatus extends AutopilotCommand {
           format: (copies) =>
             (copies as readonly CopyStatus[]).map(({place, state}) => `${place}: ${state}`).join(', '),
         },
-        {key: 'problem', isText: true},
+        {key: 'problem', isText: true, isFootnote: true},
       ],
       empty: 'no services in the autopilot file',
     })
@@ -97,7 +98,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'place', header: 'BACKUP IN'},
         {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
         {key: 'time', format: asTime, default: false},
-        {key: 'problem', isText: true, default: rows.some(({problem}) => problem !== undefined)},
+        {key: 'problem', isText: true, isFootnote: true, default: rows.some(({problem}) => problem !== undefined)},
       ],
       nameKey: 'service',
       empty: 'no services in the autopilot file',

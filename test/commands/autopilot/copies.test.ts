@@ -66,8 +66,12 @@ describe('copies in other places', () => {
     expect(messages()).to.equal('')
     await backUp(3)
     expect(messages()).to.contain('photos@usb: no recent backup').and.contain(at('usb'))
+    const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
+    expect(narrow.stdout).to.match(/usb: unknown\n\nphotos: .*is its disk connected\?\n$/)
     fs.renameSync(at('drawer'), at('usb'))
+    expect((await run('status')).stderr).to.contain('usb lacks the newest backup of photos')
     await backUp(4)
+    expect((await run('status')).stderr).to.equal('')
     expect(messages()).to.contain('photos@usb: recovered')
   })
 
@@ -188,7 +192,7 @@ describe('copies in other places', () => {
 
   describe('of backup servers', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
-    const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily'}
+    const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily', owner: 'me'}
     const volumes = () => cluster.simulator.world.store.of('volumes')
     const on = (storage: string): VolumeRecord[] => [...volumes().values()].filter((one) => one.storage === storage)
     const put = (volume: VolumeRecord): void => void volumes().put(volumeKey(volume), volume)
@@ -216,6 +220,7 @@ describe('copies in other places', () => {
       expect(stderr)
         .to.contain('proxmox-backup-manager sync-job create')
         .and.contain('offsite is elsewhere (pbs.example.org)')
+      expect(stderr).to.contain('sync_jobs.0.owner has no effect')
       expect(stderr).to.contain('storage add pbs offsite --server pbs.example.org --datastore offsite')
       expect(await status()).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})

@@ -362,13 +362,13 @@ describe('what is left after a loss', () => {
     // Only a key that is meant for this host is printed.
     const copies = [{name: 'attic', prune: true, backup: {...DEFAULTS.backup, repository: 'sftp:friend:/lab'}}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services: []}, programs})
-    for (const key of ['id_ed25519', 'for-attic']) {
+    for (const key of ['id_ed25519', 'personal', 'for-attic']) {
       execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', path.join(folder, key)])
       const host = `[attic.example.org]:2222 ${fs.readFileSync(path.join(folder, `${key}.pub`), 'utf8')}`
       fs.writeFileSync(path.join(folder, 'hosts'), host)
       fs.writeFileSync(
         path.join(folder, 'config'),
-        `${known}IdentityFile ${folder}/${key}\nUserKnownHostsFile ${folder}/hosts\n`,
+        `${key === 'personal' ? `${known}Host *\n` : known}IdentityFile ${folder}/${key}\nUserKnownHostsFile ${folder}/hosts\n`,
       )
       const {files, missing} = (await recoveryKit(autopilot, undefined))._unsafeUnwrap()
       const textOf = (name: string) => files.find((one) => one.name === name)?.text

@@ -18,7 +18,7 @@ export const FOUND_DAMAGE =
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
 interface ChangeOptions {
-  /** Fail if there is more to read. */
+  /** Fail if there is more to read, or another process has locked the repository, because somebody is waiting. */
   readonly mostBytes?: number
   /** True if files are gone because old backups were just deleted. */
   readonly isPruned?: boolean
@@ -59,20 +59,22 @@ export class RepositoryCheck {
   }
 
   /** Reads a part of the repository. Damaged data is taken out of it, so that the next backups store it again. */
-  async read(options: readonly string[]): Promise<Result<void, Failure>> {
+  async read(options: readonly string[], isPatient = true): Promise<Result<void, Failure>> {
     const program = await this.repository.program(['check', ...options])
     if (program.isErr()) return err(program.error)
     let report = ''
-    const checked = await this.repository.patiently(() =>
-      this.repository.inTurn(async () => {
-        const {ended, process: restic} = this.repository.programs.start(program.value)
-        report = ''
-        restic.stdin.end()
-        restic.stdout.resume()
-        restic.stderr.on('data', (text: string) => (report += text))
-        const failed = failureOfProgram(program.value, await ended)
-        return failed === undefined ? ok(undefined) : err(failed)
-      }),
+    const checked = await this.repository.patiently(
+      () =>
+        this.repository.inTurn(async () => {
+          const {ended, process: restic} = this.repository.programs.start(program.value)
+          report = ''
+          restic.stdin.end()
+          restic.stdout.resume()
+          restic.stderr.on('data', (text: string) => (report += text))
+          const failed = failureOfProgram(program.value, await ended)
+          return failed === undefined ? ok(undefined) : err(failed)
+        }),
+      isPatient,
     )
     if (checked.isErr()) return FOUND_DAMAGE.test(report) ? this.#repair(idsIn(report), checked.error) : checked
     this.repository.memory.isDamaged = false
@@ -133,7 +135,7 @@ export class RepositoryCheck {
     const files = damage.files()
     const times = [...files.map(({changedAt}) => changedAt), ...damage.indexTimes()]
     const {fileCount = 0, readUntil = Infinity} = memory
-    const changed = files.filter(({changedAt}) => changedAt > readUntil)
+    const changed = files.filter(({changedAt}) => memory.isDamaged || changedAt > readUntil)
     const bytes = changed.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
     if (bytes > mostBytes) {
       return fail('check-failed', `${formatSize(bytes)} in ${address} were changed; the next backup reads them`)
@@ -142,7 +144,11 @@ export class RepositoryCheck {
     const damaged = await damage.among(changed.map(({id}) => id))
     const isDamaged = damaged.length > 0 || memory.isDamaged
     const areGone = !isPruned && times.filter((time) => time <= readUntil).length < fileCount
-    const repaired = isDamaged ? await this.#takeOut(damage, damaged) : areGone ? await this.read([]) : ok()
+    const repaired = isDamaged
+      ? await this.#takeOut(damage, damaged)
+      : areGone
+        ? await this.read([], mostBytes === Infinity)
+        : ok()
     if (repaired.isErr()) return err(repaired.error)
     memory.readUntil = times.reduce((latest, time) => Math.max(latest, Math.ceil(time)), 0)
     memory.fileCount = times.length

@@ -70,6 +70,15 @@ export class ResticDamage {
     fs.renameSync(unfinished, this.#list)
   }
 
+  /** Does nothing on a disk that cannot be written to any more. */
+  addLacking(id: string): void {
+    try {
+      this.lacking = new Set([...this.lacking, id])
+    } catch {
+      // The state knows of the damage, too.
+    }
+  }
+
   get #list(): string {
     return path.join(this.repository, 'damaged', 'backups.json')
   }

@@ -192,11 +192,12 @@ export class ResticRepository {
     return this.run((await this.isSince(16)) ? ['repair', 'index'] : ['rebuild-index'])
   }
 
-  /** Repeats work while another process has locked the repository, as restic itself does not wait. */
-  async patiently<T>(work: () => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> {
+  /** Repeats work while another process has locked the repository, as restic itself does not wait; only once unless `isPatient`. */
+  async patiently<T>(work: () => Promise<Result<T, Failure>>, isPatient = true): Promise<Result<T, Failure>> {
     for (let waited = 0; ; waited += PAUSE_MS) {
       const done = await work()
-      if (done.isOk() || waited >= PATIENCE_MS || !/`unlock` command/.test(done.error.message)) return done
+      if (done.isOk() || waited >= (isPatient ? PATIENCE_MS : PAUSE_MS) || !/`unlock` command/.test(done.error.message))
+        return done
       // This removes only the locks of processes that have died.
       const unlocked = await this.run(['unlock'])
       if (unlocked.isErr()) return err(unlocked.error)

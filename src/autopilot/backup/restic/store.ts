@@ -188,17 +188,19 @@ export class ResticStore extends ResticRepository implements FileStore {
     const ended = await restic.ended
     // If restic has ended early, its own message says more.
     const failed = problem !== undefined && !ended.code ? problem : failureOfProgram(dump.value, ended)
-    return failed === undefined ? ok(undefined) : err(await this.#explained(failed))
+    return failed === undefined ? ok(undefined) : err(await this.#explained(id, failed))
   }
 
-  /** Returns why a backup could not be read, as `check-failed` if it is damaged. No later backup may refer to that damage. */
-  async #explained(failed: Failure): Promise<Failure> {
+  /**
+   * Returns why a backup could not be read, as `check-failed` if it is damaged. The next look or backup repairs the repository: now
+   * that would take long, and take files away that a second attempt could still use.
+   */
+  async #explained(id: string, failed: Failure): Promise<Failure> {
     if (!UNREADABLE.test(failed.message)) return failed
     // If its disk was removed, nothing is known about the backup.
     if ((await this.run(['cat', '--no-lock', 'config'])).isErr()) return failed
-    // To read a whole repository in the cloud would hold up the restore from another place.
-    if (this.#checks.damage === undefined) this.memory.isDamaged = true
-    else await this.#checks.read(['--read-data'])
+    this.memory.isDamaged = true
+    this.#checks.damage?.addLacking(id)
     return failure('check-failed', `the backup is damaged: ${failed.message}`)
   }
 
@@ -224,7 +226,9 @@ export class ResticStore extends ResticRepository implements FileStore {
       if (read.isErr()) return read
       const sparse = (await this.isSince(15)) ? ['--sparse'] : []
       const restored = await this.run(['restore', id, '--target', target ?? '/', ...sparse])
-      return restored.isOk() ? ok() : err(target === undefined ? restored.error : await this.#explained(restored.error))
+      return restored.isOk()
+        ? ok()
+        : err(target === undefined ? restored.error : await this.#explained(id, restored.error))
     }
 
     const dump = await this.program(['dump', id, archive])
@@ -242,7 +246,7 @@ export class ResticStore extends ResticRepository implements FileStore {
     tar.process.stdout.resume()
     await pipeline(restic.process.stdout, tar.process.stdin).catch(() => {})
     const failed = failureOfProgram(dump.value, await restic.ended) ?? failureOfProgram(unpack, await tar.ended)
-    return failed === undefined ? ok(undefined) : err(target === undefined ? failed : await this.#explained(failed))
+    return failed === undefined ? ok(undefined) : err(target === undefined ? failed : await this.#explained(id, failed))
   }
 
   /** Fails if a snapshot has files outside of the folders of its service: whoever can write to the repository could have put them there. */

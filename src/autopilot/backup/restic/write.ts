@@ -7,7 +7,7 @@ import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {failureOfProgram, type Program} from '../../programs/program.js'
-import {exactly, TAR_ACCEPTED, TarListing} from '../../programs/tar.js'
+import {exactly, patternsBelow, TAR_ACCEPTED, TarListing} from '../../programs/tar.js'
 import {withInnerParts, type Circumstances} from '../../services/inner-parts.js'
 import {filesOf} from '../../services/list.js'
 import {checkPaths} from '../../services/paths.js'
@@ -73,7 +73,9 @@ export class SnapshotWriter {
     if (names.isErr()) return err(names.error)
     const own = backupsAmong(before.value, backupFolders, service)
     if (own.isErr()) return err(own.error)
-    const excludes = [...own.value.map((one) => exactly(one)), ...service.exclude].map((one) => `--exclude=${one}`)
+    const excludes = [...own.value.map((one) => exactly(one)), ...patternsBelow(before.value, service.exclude)].map(
+      (one) => `--exclude=${one}`,
+    )
     const store = async (options: readonly string[]): Promise<Result<Stored, Failure>> => {
       const args = ['backup', '--json', ...options, ...tags, ...excludes, '--', ...before.value]
       return (await this.repository.program(args)).asyncAndThen(

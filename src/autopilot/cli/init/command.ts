@@ -25,6 +25,8 @@ import type {Surroundings} from './questions.js'
 /** Questions that have no flag themselves, with that of the question after them. */
 const LEADS_TO: Readonly<Record<string, string>> = {'?guests': '--except', '?copy': '--copy-to'}
 
+const WITHOUT_CLUSTER = 'to back up folders without Proxmox VE: homelab autopilot init --root /mnt/backups'
+
 /** Base of the command that writes the autopilot file. */
 export abstract class InitCommand extends AutopilotCommand {
   /** True if the user has answered questions, and wants to see the result before it is written. */
@@ -40,6 +42,7 @@ export abstract class InitCommand extends AutopilotCommand {
     const context = await currentContext(this.environment, flags['context'] as string | undefined)
     const isOnlyFiles = context === undefined && (flags['host'] !== undefined || flags['root'] !== undefined)
     this.isAsked = true
+    if (context === undefined && !isOnlyFiles) this.note(WITHOUT_CLUSTER)
     this.around = isOnlyFiles ? undefined : await this.surroundings(file)
     const isOpen = (flag: string): boolean => flags[flag.slice(2)] === undefined
     return initQuestions(this.around).filter(({key}) => isOpen(LEADS_TO[key] ?? key))

@@ -57,7 +57,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'time', format: asTime},
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'state'},
-        {key: 'place', header: 'COPY IN', default: rows.some(({place}) => place !== undefined)},
+        {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},
         {key: 'from', default: rows.some(({from}) => from !== undefined)},
         {key: 'id', header: 'BACKUP', whole: true},
         {key: 'run', default: false},

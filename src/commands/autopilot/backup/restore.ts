@@ -12,7 +12,7 @@ import type {FoundBackup} from '../../../autopilot/backup/check.js'
 import {isGuestService} from '../../../autopilot/services/list.js'
 import type {ServiceSettings} from '../../../autopilot/settings/settings.js'
 import type {Autopilot} from '../../../autopilot/autopilot.js'
-import {FileRestore} from '../../../autopilot/backup/restore.js'
+import {emptyOut, FileRestore, isEmptyOrNew} from '../../../autopilot/backup/restore.js'
 import {RestoreRuns} from '../../../autopilot/backup/restore-runs.js'
 import {carryOut} from '../../../cli/change.js'
 
@@ -75,10 +75,15 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
       autopilot.part(FileRestore).plan(service, backup, {target, isNamed: flags.backup !== undefined}),
     )
     const {from, id} = backup
-    const restore = (one: FoundBackup) =>
-      autopilot.part(RestoreRuns).recorded(plan, service, {from: one, inPlace, ...defined({target})})
+    const isFresh = target !== undefined && isEmptyOrNew(target).isOk()
+    const runs = autopilot.part(RestoreRuns)
     const apply: typeof plan.apply = (wait) =>
-      new ResultAsync(withCopies(this, autopilot, {service, backup, flags}, (one) => restore(one).apply(wait)))
+      new ResultAsync(
+        withCopies(this, autopilot, {service, backup, flags}, async (one) => {
+          if (one !== backup && isFresh) await emptyOut(target, autopilot.programs)
+          return runs.recorded(plan, service, {from: one, inPlace, ...defined({target})}).apply(wait)
+        }),
+      )
     return carryOut(this, {...plan, apply}, flags, {
       planned: () => fileRestoreText(service, backup, target),
       done: (done) =>

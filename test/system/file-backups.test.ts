@@ -675,8 +675,8 @@ describe('archives of files', () => {
     fs.mkdirSync(path.join(source, 'weekly'), {recursive: true})
     const earlier: ServiceBackup[] = []
     const losses = async (run: string, first: string, isSunday: boolean) => {
-      const pre = `cd ${source}; ${first} >pg-5432.sql; seq 9 >pg-5433.sql; seq 9 >db-$$.sql; seq ${isSunday ? 999 : 1} | gzip >a.1.gz
-        rm -f weekly/*; if ${isSunday}; then seq 9 >weekly/all-$(date +%F).sql; fi; : rm *.gz $name.gz`
+      const pre = `cd ${source}; log=a.1; ${first} >pg-5432.sql; seq 9 >pg-5433.sql; seq 9 >db-$$.sql; seq ${isSunday ? 999 : 1} | gzip >$log.gz
+        rm -f weekly/*; if ${isSunday}; then seq 9 >weekly/all-$(date +%F).sql; fi; : rm *.gz`
       const made = (await store.make(service([source], {pre}), {run, accept: false, earlier}))._unsafeUnwrap()
       const found = lossesOf(made, earlier).filter((loss) => !/^\S+source[ ,]/.test(loss))
       earlier.unshift(made)

@@ -296,7 +296,7 @@ describe('copies', function () {
     await lab.run('backup', 'run')
     lab.damage('main/photos')
     // The first time, the damage is not known yet.
-    for (const warning of [/damaged.*; using the copy in usb/, /^warning: using the copy in usb/]) {
+    for (const warning of [/has changed.*; using the copy in usb/, /^warning: using the copy in usb/]) {
       fs.rmSync(lab.at('photos/new.jpg'))
       expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).stderr).to.match(warning)
       expect(fs.readFileSync(lab.at('photos/new.jpg'), 'utf8')).to.equal('new')

@@ -130,6 +130,8 @@ describe('the estimate of storage', () => {
     fs.mkdirSync(folder)
     for (let index = 0; index < 40; index++) fs.writeFileSync(path.join(folder, `${index}\n`), randomBytes(MIB + index))
     fs.writeFileSync(path.join(folder, 'dïsk'), Buffer.concat([randomBytes(64 * MIB), Buffer.alloc(64 * MIB)]))
+    // tar prints times without a fraction shorter, and fills the gap before the name.
+    for (const name of fs.readdirSync(folder)) fs.utimesSync(path.join(folder, name), 1e9, 1e9)
     fs.mkdirSync(path.join(root, 'bin'))
     // Does what sshd does with the last argument.
     fs.writeFileSync(path.join(root, 'bin/ssh'), '#!/bin/sh\neval "exec sh -c \\"\\${$#}\\""\n', {mode: 0o755})
@@ -140,8 +142,12 @@ describe('the estimate of storage', () => {
         ...defined({host}),
       }
       const measurer = new FileMeasurer(service as ServiceSettings, DEFAULTS.backup, programs, 100 * MIB)
-      const {archiveBytes, chunks, sizeBytes} = (await measurer.current('run'))._unsafeUnwrap()
+      const measured = await measurer.current('run')
       measurer.close()
+      const {archiveBytes, chunks, sizeBytes} = measured.match(
+        (value) => value,
+        ({message}) => expect.fail(message),
+      )
       expect(Math.round(sizeBytes / MIB)).to.equal(168)
       expect(archiveBytes / MIB).to.be.within(70, 140)
       expect(chunkBytes(chunks) / MIB).to.be.within(70, 140)

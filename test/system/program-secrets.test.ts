@@ -114,6 +114,8 @@ describe('programs that the autopilot starts', () => {
     await run('backup', 'run', '--accept-changes')
     autopilot({backend: 'restic', repository: 'rclone:far:lab', repository_password: SAFE})
     await run('recovery-kit', '--yes')
+    autopilot({backend: 'restic', repository: 'sftp:me@far:/lab', repository_password: SAFE})
+    await run('recovery-kit', '--yes')
 
     const seen = new Map<string, Set<string>>()
     for (const file of fs.readdirSync(at('log'))) {

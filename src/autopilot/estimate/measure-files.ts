@@ -142,7 +142,7 @@ export class FileMeasurer {
 }
 
 /** Matches a line of `tar --verbose`: `-rw-r--r-- root/root 42 2026-01-31 03:30:00.123456789 ./etc/hosts` */
-const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* (.+)$/
+const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* +(.+)$/
 
 /** Lists the files that a tar program would pack. With /dev/null as its output, tar does not read their contents. */
 async function listFiles(packing: Program, programs: Programs): Promise<Result<ListedFile[], Failure>> {
@@ -195,7 +195,7 @@ function sampleFiles(files: readonly ListedFile[], bytes: number): FileSample {
 
 /** Changes a tar program so that it packs only the files whose names it reads from stdin. */
 function packingSome({args, ...program}: Program): Program {
-  const options = args.slice(0, args.indexOf('--'))
+  const options = args.slice(0, args.indexOf('--')).filter((arg) => arg.startsWith('--'))
   return {...program, args: [...options, '--no-recursion', '--files-from=-']}
 }
 

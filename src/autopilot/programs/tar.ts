@@ -43,7 +43,7 @@ export function packingProgram(
       ...['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`],
       // Patterns apply only to the paths after them.
       ...['--warning=no-file-ignored', ...always.map((path) => relative(path))],
-      ...(paths.length === 0 ? [] : selected),
+      ...(paths.length === 0 ? ['--'] : selected),
     ],
   }
 }

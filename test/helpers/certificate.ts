@@ -18,13 +18,16 @@ export interface TestAuthority extends TestCertificate {
 const ALGORITHM = {name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256'}
 const DAY_MS = 24 * 60 * 60_000
 
-/** A certificate that nobody but its own key vouches for. */
-export async function selfSigned(name: string): Promise<TestCertificate> {
+/**
+ * A certificate that nobody but its own key vouches for.
+ * @param now it is valid for a day before and after this time
+ */
+export async function selfSigned(name: string, now = Date.now()): Promise<TestCertificate> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify'])
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: `CN=${name}`,
     serialNumber: serial(),
-    ...validity(),
+    ...validity(now),
     keys,
     signingAlgorithm: ALGORITHM,
     extensions: [subjectNames([name])],
@@ -73,8 +76,7 @@ function subjectNames(names: readonly string[]): x509.SubjectAlternativeNameExte
   )
 }
 
-function validity(): {notBefore: Date; notAfter: Date} {
-  const now = Date.now()
+function validity(now = Date.now()): {notBefore: Date; notAfter: Date} {
   return {notBefore: new Date(now - DAY_MS), notAfter: new Date(now + DAY_MS)}
 }
 

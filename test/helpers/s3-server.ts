@@ -56,6 +56,11 @@ export class S3Server {
     if (outage !== 'silent') for (const socket of this.#sockets) socket.destroy()
   }
 
+  /** Shows another certificate from now on. */
+  present(certificate: TestCertificate): void {
+    this.#server.setSecureContext(certificate)
+  }
+
   /** Lets the server work from now on. */
   mend(): void {
     this.cutAfter = Number.POSITIVE_INFINITY

@@ -7,6 +7,9 @@ import {S3Server} from '../helpers/s3-server.js'
 
 const DAY_MS = 24 * 3_600_000
 
+let certificate: TestCertificate
+let expired: TestCertificate
+
 interface Fault {
   readonly place: 'attic' | 'cloud' | 'usb'
   /** Breaks something, and returns how to mend it. */
@@ -103,6 +106,14 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       return change(lab.at(`attic/data/${pack}`), flip)
     },
   },
+  'older data under the same name': {
+    place: 'usb',
+    says: /has changed|damaged/,
+    break(lab) {
+      const older = execFileSync('tar', ['--zstd', '-cf', '-', '-C', lab.home, 'ca.pem'])
+      return change(copied(lab, '.zst'), () => older)
+    },
+  },
   'a copy that was cut': {
     place: 'usb',
     says: /shorter than it was|changed/,
@@ -154,6 +165,18 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     place: 'cloud',
     says: /certificate/,
     break: (lab) => edit(lab, 'cloud.env', 'AWS_ACCESS_KEY_ID=lab\nAWS_SECRET_ACCESS_KEY=secret\n'),
+  },
+  'a certificate that has expired': {
+    place: 'cloud',
+    says: /certificate has expired/,
+    break(lab) {
+      lab.s3.present(expired)
+      const trustAgain = edit(lab, 'ca.pem', expired.cert)
+      return () => {
+        lab.s3.present(certificate)
+        trustAgain()
+      }
+    },
   },
   'a connection that breaks': {
     place: 'cloud',
@@ -215,11 +238,11 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 
 describe('copies survive', function () {
   this.timeout(600_000)
-  let certificate: TestCertificate
   let lab: CopyLab
   let mend: () => void
   before(async () => {
     certificate = await selfSigned('localhost')
+    expired = await selfSigned('localhost', Date.now() - 2 * DAY_MS)
   })
   beforeEach(async () => {
     lab = new CopyLab(await S3Server.start(certificate), certificate)

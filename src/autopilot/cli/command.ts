@@ -86,6 +86,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected readonly needsGuests: boolean | 'later' = true
   readonly #databases = new Map<string, Database>()
   #unwritable: string | undefined
+  /** True after Ctrl-C at a question that follows the work of a run. */
+  #isCancelled = false
   #file: string | undefined
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
@@ -272,7 +274,9 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Asks during a run what `--accept-changes` answers in advance. */
   protected readonly confirm = (question: string): ResultAsync<boolean, Failure> => {
     this.progress.stop()
-    return this.prompt.confirm(question, '--accept-changes')
+    return this.prompt.confirm(question, '--accept-changes').orTee(({kind}) => {
+      this.#isCancelled = kind === 'interrupted'
+    })
   }
 
   /** Sends waiting notifications. A failure causes only a warning, so the exit code of the command stays the same. */
@@ -316,7 +320,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const isStopped = stopped === 'interrupted' || stopped === 'terminated'
     const [failed] = results.flatMap((one) => (one.ok ? [] : [one.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
-    const exitCode = isStopped ? EXIT_CODES[stopped] : code
+    const exitCode = isStopped ? EXIT_CODES[stopped] : this.#isCancelled ? EXIT_CODES.interrupted : code
     // After the last backup, what was interrupted is the run that copies them.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)

@@ -127,15 +127,16 @@ describe('copies in other places', () => {
     })
 
     it('are deleted after a question', async () => {
-      for (const [verb, answer, left] of [
-        ['run', 'n', 4],
-        ['copy', 'y', 1],
+      for (const [verb, keys, exitCode, left] of [
+        ['run', 'n\r', 0, 4],
+        ['copy', '\u0003', 130, 4],
+        ['copy', 'y\r', 0, 1],
       ] as const) {
         const env = {PATH: process.env['PATH']!, HOME: home, HOMELAB_CONFIG_DIR: home, TERM: 'xterm'}
         const terminal = new PtySession(`${HOMELAB} autopilot backup ${verb}`, env)
         await terminal.sees(/Delete 3 of 4 copies of photos in usb\?[^]*?\u001B\[\d+G/)
-        terminal.type(`${answer}\r`)
-        expect([await terminal.exited, count()]).to.deep.equal([0, left])
+        terminal.type(keys)
+        expect([await terminal.exited, count()]).to.deep.equal([exitCode, left])
       }
     })
   })

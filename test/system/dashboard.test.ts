@@ -10,6 +10,7 @@ import {chromium, type Browser, type BrowserContextOptions, type Page} from 'pla
 
 import {loadSqlite} from '../../src/autopilot/state/sqlite.js'
 import {Database} from '../../src/autopilot/state/database.js'
+import {Messages} from '../../src/autopilot/state/messages.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {recordPast} from '../helpers/recorded-past.js'
 import {PROGRAM, RUNTIME} from '../helpers/program.js'
@@ -22,6 +23,7 @@ const PAGES = [
   'services/photos/files',
   'services/git?range=90d',
   'runs',
+  'messages',
   'storage',
   'configuration',
   'none',
@@ -31,9 +33,13 @@ const PHONE = {width: 390, height: 844}
 const GIB = 2 ** 30
 /** Name of a file. */
 const HOSTILE = '<img src=x onerror=alert(1)>";\r\nSet-Cookie: a=b é.jpg'
+const PLACES = ['usb', 'attic', 'cellar', 'garage']
+/** Services, places, channels, storages and nodes are named by the user. */
 const WIDTH_WITH_LONG_NAMES = `(() => {
   const texts = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT)
-  while (texts.nextNode()) texts.currentNode.data = texts.currentNode.data.replace(/^git$/, 'g'.repeat(56))
+  const longer = (text) => text.replace(/\\b(git|photos|usb|phone|nas|pve1)\\b/g, 'g'.repeat(56))
+  while (texts.nextNode()) texts.currentNode.data = longer(texts.currentNode.data)
+  for (const {dataset} of document.querySelectorAll('[data-label]')) dataset.label = longer(dataset.label)
   return document.documentElement.scrollWidth
 })()`
 const PICTURES: Readonly<Record<string, string>> = {
@@ -71,17 +77,23 @@ describe('dashboard', () => {
 
   before(async () => {
     cluster = await startCluster({speed: 100})
-    const file = {timezone: 'UTC', backup: {storage: 'nas', root: path.join(home, 'backups')}, services: SERVICES}
+    const copies = PLACES.map((name) => ({name, root: path.join(home, name), services: ['photos']}))
+    for (const {root} of copies) fs.mkdirSync(root)
+    const backup = {storage: 'nas', root: path.join(home, 'backups'), copies}
+    const file = {timezone: 'UTC', backup, services: SERVICES}
     const photos = path.join(home, 'photos')
     fs.mkdirSync(photos)
     fs.mkdirSync(path.join(photos, 'trip'), {recursive: true})
     fs.writeFileSync(path.join(photos, 'cat.jpg'), 'purr')
     fs.writeFileSync(path.join(photos, 'trip', HOSTILE), 'beach')
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
-    const text = JSON.stringify(file).replace('PHOTOS', photos)
-    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), text)
+    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
     const database = Database.open(path.join(home, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
     recordPast(database, PAST, Date.now())
+    const text = 'git: down: https://git.lan answered 502'
+    const messages = new Messages(database, Date.now, process.pid)
+    messages.add({id: 'past', createdAt: Date.now(), event: 'service_down', service: 'git', text}, 'phone')
+    messages.update('phone', ['past'], {sentAt: Date.now()})
     database.close()
     // Backups count only while they are there.
     const made = await cluster.run(['autopilot', 'backup', 'run', '--accept-changes', '--json'], {
@@ -102,6 +114,7 @@ describe('dashboard', () => {
 
   after(async () => {
     await browser?.close()
+    if (server?.kill('SIGKILL')) await once(server, 'exit')
     await cluster?.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
@@ -124,8 +137,12 @@ describe('dashboard', () => {
 
   it('fits on desktops and phones and is accessible, in light and dark', async () => {
     const page = await visit({})
+    // The cluster is examined in the background, and what is found has the longest texts.
+    while (!(await page.textContent('main'))!.includes('updates fail')) await page.reload()
     for (const address of PAGES) {
       await page.goto(`${login.origin}/${address}`)
+      // What is still being found out appears later, and belongs to the page.
+      await page.waitForSelector('[data-busy]', {state: 'detached'})
       await page.evaluate(axe.source)
       if (/^services\/git(\?|$)/.test(address)) await page.waitForSelector('.uplot')
       for (const colorScheme of ['light', 'dark'] as const) {

@@ -71,6 +71,7 @@ describe('the first hour', () => {
   async function look(page: Page): Promise<void> {
     // A click returns when the next page begins to arrive, which may be before its styles.
     await page.waitForLoadState()
+    await page.waitForSelector('[data-busy]', {state: 'detached'})
     const usual = page.viewportSize()!
     await page.evaluate(axe.source)
     for (const colorScheme of ['light', 'dark'] as const) {

@@ -11,7 +11,7 @@ export function CopyTable({clock, services}: {readonly services: readonly Servic
   return (
     <section aria-labelledby="places">
       <h2 id="places">Where the backups are</h2>
-      <table>
+      <table class="cards">
         <thead>
           <tr>
             <th scope="col">Service</th>
@@ -23,13 +23,13 @@ export function CopyTable({clock, services}: {readonly services: readonly Servic
         <tbody>
           {copied.map(({backup, backupTime, copies = [], name}) => (
             <tr>
-              <td>
+              <th scope="row">
                 <a href={`/services/${encodeURIComponent(name)}`}>{name}</a>
-              </td>
-              <Newest state={backup} time={backupTime} clock={clock} />
+              </th>
+              <Newest place="backup" state={backup} time={backupTime} clock={clock} />
               {places.map((place) => {
                 const copy = copies.find((one) => one.place === place)
-                return copy === undefined ? <td>–</td> : <Newest {...copy} clock={clock} />
+                return copy === undefined ? <td data-label={place}>–</td> : <Newest {...copy} clock={clock} />
               })}
             </tr>
           ))}
@@ -41,15 +41,17 @@ export function CopyTable({clock, services}: {readonly services: readonly Servic
 
 function Newest({
   clock,
+  place,
   state,
   time,
 }: {
+  readonly place: string
   readonly state: string
   readonly time?: string | undefined
   readonly clock: PageClock
 }) {
   return (
-    <td>
+    <td data-label={place}>
       <State tone={TONES[state] ?? 'bad'}>{time === undefined ? state : <Ago at={time} clock={clock} />}</State>
     </td>
   )

@@ -24,7 +24,7 @@ export function MessagesPage({channels, clock, sent, waiting}: MessagesProps) {
         </p>
       )}
       {all.length > 0 && (
-        <table>
+        <table class="cards">
           <thead>
             <tr>
               <th scope="col">Sent</th>
@@ -36,9 +36,11 @@ export function MessagesPage({channels, clock, sent, waiting}: MessagesProps) {
           <tbody>
             {all.map(({channel, sentAt, service, text}) => (
               <tr>
-                <td>{sentAt === undefined ? <State tone="warn">waiting</State> : clock.text(sentAt)}</td>
-                <td>{channel}</td>
-                <td>{service}</td>
+                <td data-label="Sent">
+                  {sentAt === undefined ? <State tone="warn">waiting</State> : clock.text(sentAt)}
+                </td>
+                <td data-label="To">{channel}</td>
+                <td data-label="About">{service}</td>
                 <td class="text">{text}</td>
               </tr>
             ))}

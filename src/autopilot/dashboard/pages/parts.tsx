@@ -111,6 +111,15 @@ export function State({children, tone}: {readonly tone: Tone; readonly children?
   )
 }
 
+/** Stands for what is still being found out. While it is there, the page is renewed every few seconds. */
+export function Pending({children}: {readonly children?: Child}) {
+  return (
+    <p class="quiet" data-busy="">
+      {children}
+    </p>
+  )
+}
+
 /** Shows how long ago something happened, e.g. `3h ago`, with the date as tooltip. */
 export function Ago({at, clock}: {readonly at: number | string; readonly clock: PageClock}) {
   const time = new Date(at).getTime()

@@ -90,7 +90,7 @@ interface TableProps extends Pick<ServicesProps, 'clock' | 'hours'> {
 function ServiceTable({clock, explained, hours, rows}: TableProps) {
   if (rows.length === 0) return <></>
   return (
-    <table class="services" role="table">
+    <table class="services cards" role="table">
       <thead role="rowgroup">
         <tr role="row">
           {['Service', 'Last 48 hours', 'Uptime', 'Response', 'Last backup'].map((name) => (

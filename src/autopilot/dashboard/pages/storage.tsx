@@ -6,7 +6,7 @@ import {line} from './charts.js'
 import type {ServiceRow} from '../facts.js'
 import {CopyTable} from './copies.js'
 import {Page} from './layout.js'
-import {percent, State, type PageClock} from './parts.js'
+import {Pending, percent, State, type PageClock} from './parts.js'
 import {byUrgency, shareOf, storageName, toneOfStorage, untilFull} from './surroundings.js'
 
 /** Storages that will be full within this number of days are mentioned in the headline. */
@@ -26,7 +26,7 @@ export function StoragePage({clock, cluster: {facts, problem}, estimate, service
     <Page title="Storage" section="/storage">
       <h1>{soon?.daysLeft === undefined ? 'Storage' : `${storageName(soon)} will be ${untilFull(soon.daysLeft)}`}</h1>
       {problem !== undefined && <p class="problem">The cluster does not answer: {problem}</p>}
-      {facts === undefined && problem === undefined && <p class="quiet">Waiting for the cluster…</p>}
+      {facts === undefined && problem === undefined && <Pending>Waiting for the cluster…</Pending>}
       <ul class="storages">
         {storages.map((one) => (
           <li>
@@ -42,12 +42,14 @@ export function StoragePage({clock, cluster: {facts, problem}, estimate, service
         ))}
       </ul>
       <CopyTable services={services} clock={clock} />
-      <h2>Backups</h2>
-      {estimate === undefined ? (
-        <p class="quiet">Measuring what they need, which takes some minutes…</p>
-      ) : (
-        <Needs {...estimate} />
-      )}
+      <section aria-labelledby="needs">
+        <h2 id="needs">Backups</h2>
+        {estimate === undefined ? (
+          <Pending>Measuring what they need, which takes some minutes…</Pending>
+        ) : (
+          <Needs {...estimate} />
+        )}
+      </section>
     </Page>
   )
 }
@@ -59,7 +61,7 @@ function Needs({recommendation, results}: StorageEstimate) {
       {recommendation?.text.split('\n').map((text) => (
         <p>{text}</p>
       ))}
-      <table>
+      <table class="cards">
         <thead>
           <tr>
             <th>Service</th>
@@ -71,15 +73,17 @@ function Needs({recommendation, results}: StorageEstimate) {
         <tbody>
           {results.map((result) => (
             <tr>
-              <td>{result.target}</td>
+              <th scope="row">{result.target}</th>
               {result.ok ? (
                 <>
-                  <td>{formatSize(result.value.sizeBytes)}</td>
-                  <td>{useText(result.value.files ?? result.value.vzdump)}</td>
-                  <td>{useText(result.value.restic ?? result.value.pbs)}</td>
+                  <td data-label="Data">{formatSize(result.value.sizeBytes)}</td>
+                  <td data-label="Archives">{useText(result.value.files ?? result.value.vzdump)}</td>
+                  <td data-label="Deduplicated">{useText(result.value.restic ?? result.value.pbs)}</td>
                 </>
               ) : (
-                <td colspan={3}>{result.error.message}</td>
+                <td class="text" colspan={3}>
+                  {result.error.message}
+                </td>
               )}
             </tr>
           ))}

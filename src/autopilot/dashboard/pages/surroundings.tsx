@@ -2,7 +2,7 @@ import type {ClusterNode} from '../../../domain/node/node.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {ClusterFacts, GrowingStorage} from '../../monitoring/cluster-health.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
-import {Meter, percent, State, toneOfHealth, type Tone} from './parts.js'
+import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './parts.js'
 
 export interface SurroundingsProps {
   readonly cluster: {readonly facts?: ClusterFacts; readonly problem?: string}
@@ -20,6 +20,7 @@ export function Surroundings({cluster, rows}: SurroundingsProps) {
       <section aria-labelledby="network" hidden={problem === undefined && others.length + nodes.length === 0}>
         <h2 id="network">Cluster and network</h2>
         {problem !== undefined && <p class="problem">The cluster does not answer: {problem}</p>}
+        {facts === undefined && problem === undefined && <Pending>Waiting for the cluster…</Pending>}
         <ul class="signs-list">
           {others.map(({name, problem: reason, state}) => (
             <li>

@@ -651,6 +651,28 @@ describe('copies', function () {
     await archives.stop()
   })
 
+  it('of guests keep the notes of their backup', async () => {
+    const archives = new GuestArchiveLab(await startCluster())
+    const configure = (copies: readonly object[]) => {
+      const file = {backup: {storage: 'nas', copies}, services: [{name: 'db', type: 'vm'}]}
+      lab.write('homelab-autopilot.yaml', JSON.stringify(file))
+    }
+    const options = {configDir: lab.home, env: {...archives.env, HOME: lab.home}}
+    const run = async (...argv: string[]) => (await archives.cluster.run([...argv, '--json'], options)).json()
+    lab.write('contents', randomBytes(100_000))
+    archives.fill(lab.at('contents'))
+    configure([])
+    const [made] = (await run('autopilot', 'backup', 'run')).results
+    const notes = `db (homelab ${made.run} db)\nbefore PostgreSQL 18, with "é" and a=b`
+    await run('proxmox', 'backup', 'notes', made.backup, notes)
+    configure([lab.usb, lab.cloud])
+    await run('autopilot', 'backup', 'copy')
+    archives.lose()
+    const listed: {notes?: string}[] = await run('autopilot', 'backup', 'list')
+    expect(listed.map((copy) => copy.notes)).to.deep.equal([notes, notes])
+    await archives.stop()
+  })
+
   it('of guests come back while the storage of the backups is dead, and are not blamed for a full node', async () => {
     const archives = new GuestArchiveLab(await startCluster())
     const {cluster} = archives

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
-import {execFileSync} from 'node:child_process'
+import {execFileSync, spawn} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
+import {once} from 'node:events'
 import {ok, okAsync, ResultAsync} from 'neverthrow'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -424,6 +425,27 @@ describe('a damaged file in a restic repository', () => {
     expect([await isDamaged(), await isRestored(backup)]).to.deep.equal([false, true])
     execFileSync('find', [path.join(folder, 'restic/data'), '-size', '+1M', '-delete'])
     expect(await isDamaged()).to.equal(true)
+  })
+
+  it('that is gone does not let somebody who only looks wait for the lock of another backup', async () => {
+    const [repository, memory] = [path.join(folder, 'restic'), {isDamaged: false, remember() {}}]
+    let pauses = 0
+    const sleep = async () => void expect(++pauses).to.equal(1)
+    const store = new ResticStore(repository, undefined, programs, () => 'secret', {...systemClock, sleep}, memory)
+    fs.writeFileSync(path.join(source, 'kept'), kept)
+    await make(store, 'aaaa')
+    const env = {PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: 'secret'}
+    const other = spawn('restic', ['backup', '--no-cache', '--stdin'], {env})
+    const ended = once(other, 'close')
+    try {
+      const isLock = (name: string): boolean => /^[\da-f]{64}$/.test(name)
+      while (!fs.readdirSync(path.join(repository, 'locks')).some(isLock)) await systemClock.sleep(20)
+      execFileSync('find', [path.join(repository, 'data'), '-size', '+1M', '-delete'])
+      expect((await store.readChanged())._unsafeUnwrapErr().message).to.contain('`unlock` command')
+    } finally {
+      other.kill('SIGKILL')
+      await ended
+    }
   })
 
   it('is taken out by a verification, so that the next backup can be restored', async () => {

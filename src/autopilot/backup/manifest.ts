@@ -38,6 +38,7 @@ const manifestSchema = z.object({
   files: z.int(),
   /** Name of the archive on the storage of the cluster, for a copy of a guest. */
   volume: z.optional(z.string()),
+  notes: z.optional(z.string()),
   warnings: z.optional(z.array(z.string())),
   parts: z.optional(partsSchema),
   counts: z.optional(z.boolean()),
@@ -77,10 +78,23 @@ export function idOf({archive}: Pick<Manifest, 'archive'>): string {
 
 /** Uses the present name of the service, which may have been renamed since the backup. */
 export function backupFrom({name}: ServiceSettings, manifest: StoredManifest): ServiceBackup {
-  const {computer, counts, createdAt, host, parts, run, sha256, sizeBytes, trust, volume, warnings = []} = manifest
+  const {
+    computer,
+    counts,
+    createdAt,
+    host,
+    notes,
+    parts,
+    run,
+    sha256,
+    sizeBytes,
+    trust,
+    volume,
+    warnings = [],
+  } = manifest
   return {
     ...{id: idOf(manifest), service: name, run, time: Date.parse(createdAt), sizeBytes, checksum: sha256, trust},
-    ...defined({computer, counts, host, volume, parts: parts && partsFrom(parts)}),
+    ...defined({computer, counts, host, notes, volume, parts: parts && partsFrom(parts)}),
     ...(warnings.length > 0 && {warnings}),
   }
 }

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
+import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -30,6 +31,8 @@ import {beginning, inFolder, write, type CopyLimits} from './folder.js'
 const COMPRESSION: Readonly<Record<string, Compression>> = {gz: 'gzip', lzo: 'none', zst: 'zstd'}
 const UNPACK = {gz: 'gzip -d -c', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'} as const
 const REMOVAL_MS = 600_000
+/** Number of characters. Notes become a tag of restic, and have to fit into its command line. */
+const MOST_NOTES = 16_384
 /** Storages whose backups are files. */
 const WITH_FILES = new Set(['btrfs', 'cephfs', 'cifs', 'dir', 'glusterfs', 'nfs'])
 
@@ -52,6 +55,15 @@ export class GuestArchives {
       read: async (_service, _backup, take) =>
         this.print(node, [volume, UNPACK[end as keyof typeof UNPACK] ?? 'cat', '1'], take),
     }))
+  }
+
+  /** Returns a backup with what its copies keep of it: the name of its archive, and its notes. */
+  async described(backup: ServiceBackup): Promise<Result<ServiceBackup, Failure>> {
+    const [pve, found] = [await this.autopilot.cluster(), await this.find(backup)]
+    if (pve.isErr() || found.isErr()) return err((pve.isErr() ? pve : found)._unsafeUnwrapErr())
+    // A copy with only their first line, as lists have it, is better than none.
+    const {notes, volume} = await pve.value.service(BackupChangeService).show(found.value).unwrapOr(found.value)
+    return ok({...backup, volume: nameOf(volume), ...defined({notes: notes?.slice(0, MOST_NOTES)})})
   }
 
   /** Copies an archive as it is to a folder. After an interruption, the copy continues where it ended. */
@@ -88,6 +100,7 @@ export class GuestArchives {
       const manifest = {
         ...{version: 1 as const, service: service.name, run: backup.run, createdAt, archive, compression},
         ...{sha256, seal, storedBytes: seal.bytes, sizeBytes: backup.sizeBytes, files: 1, volume: nameOf(volume)},
+        notes: backup.notes,
       }
       const description = path.join(folder, `${name}.json`)
       const text = manifestText(manifest, this.autopilot.part(BackupStores).key())

@@ -7,7 +7,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {FOUND_DAMAGE} from '../backup/restic/check.js'
 import {lastLine} from '../backup/restic/repository.js'
-import {archiveOf, COMPLETE, UNFINISHED} from '../backup/restic/snapshots.js'
+import {archiveOf, COMPLETE, notesTag, UNFINISHED} from '../backup/restic/snapshots.js'
 import {ResticStore} from '../backup/restic/store.js'
 import {summarySchema} from '../backup/restic/write.js'
 import {failureOfProgram, type Program, type Programs} from '../programs/program.js'
@@ -80,9 +80,10 @@ export class RepositoryCopies {
 
   /** Stores the files of a backup as one archive. It counts only when all of it was read. */
   async #stream(service: ServiceSettings, backup: ServiceBackup, from: CopySource): Promise<Result<void, Failure>> {
-    const {computer, host, run, sizeBytes, time, volume} = backup
+    const {computer, host, notes, run, sizeBytes, time, volume} = backup
     const facts = {service: service.name, run, size: sizeBytes, ...defined({host, volume})}
     const tags = Object.entries(facts).map(([key, value]) => `${key}=${value}`)
+    if (notes !== undefined) tags.push(notesTag(notes))
     const store = await this.to.program([
       ...['backup', '--json', ...CONNECTIONS, ...this.limits, `--time=${localTime(time)}`],
       ...(computer === undefined ? [] : [`--host=${computer}`]),

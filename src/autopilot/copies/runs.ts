@@ -332,12 +332,14 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     if (isGuest && place.backup.storage !== undefined)
       return (await store.make(service, {run: backup.run, accept: true})).map(() => undefined)
     const guests = this.autopilot.part(GuestArchives)
+    const whole = isGuest ? await guests.described(backup) : ok(backup)
+    if (whole.isErr()) return err(whole.error)
     const limits = {...defined({bytesPerSecond}), clock: timing, signal}
     if (store instanceof ResticStore) {
       const from = isGuest ? await guests.source(backup) : this.autopilot.part(BackupStores).forFiles()
       if (from.isErr()) return err(from.error)
       const copies = new RepositoryCopies(store, programs, RepositoryCopies.limits(bytesPerSecond))
-      return copies.copy(service, {...backup, ...(isGuest && {volume: nameOf(backup.id)})}, from.value, before)
+      return copies.copy(service, whole.value, from.value, before)
     }
 
     const root = place.backup.root!
@@ -346,7 +348,7 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     const isOver = (run: string): boolean => state.steps(run).length > 0
     if (fs.existsSync(folders.to)) removeUnfinished(folders.to, isOver, timing.now(), backup.run)
     const copied = isGuest
-      ? await guests.toFolder(service, backup, root, limits)
+      ? await guests.toFolder(service, whole.value, root, limits)
       : await copyArchive(backup.id, folders, limits)
     if (copied.isErr()) return copied
     const [found] = (await store.list(service)).unwrapOr([]).filter(({run}) => run === backup.run)

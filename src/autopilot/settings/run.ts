@@ -37,6 +37,8 @@ export interface ServiceBackup {
   readonly warnings?: readonly string[]
   /** Name of the archive on the storage of the cluster; only for copies of guests. */
   readonly volume?: string
+  /** Notes that the backup had on the cluster when it was copied; only for copies of guests. */
+  readonly notes?: string
   /** True if data of the backup was lost since it was made; absent if its place does not know. */
   readonly isDamaged?: boolean
   /** Parts of the service; absent if only their total size is known. */

@@ -24,8 +24,9 @@ export const UNFINISHED = 'homelab-unfinished'
 
 const SIGNATURE = 'signature'
 const PARTS = 'parts'
+const NOTES = 'notes'
 /** Anybody may have made a tag that becomes very large. */
-const MOST_PARTS_BYTES = 2 ** 22
+const MOST_BYTES = 2 ** 22
 
 /** The name of the only file in a snapshot that restic did not read itself. */
 export function archiveOf({name}: Pick<ServiceSettings, 'name'>): string {
@@ -43,14 +44,24 @@ export function signedTags(snapshot: Snapshot, tags: readonly string[], key: Sig
 
 /** Returns a tag with what each part had, so that later backups can also be compared on another computer. */
 export function partsTag(parts: readonly BackupPart[]): string {
-  return `${PARTS}=${deflateRawSync(JSON.stringify(parts)).toString('base64url')}`
+  return packed(PARTS, parts)
 }
 
-function partsIn(tag: string | undefined): readonly BackupPart[] | undefined {
-  if (tag === undefined) return undefined
+/** Returns a tag with the notes of the backup of a guest. */
+export function notesTag(notes: string): string {
+  return packed(NOTES, notes)
+}
+
+/** restic splits tags at commas, so that they cannot have any text. */
+function packed(name: string, value: unknown): string {
+  return `${name}=${deflateRawSync(JSON.stringify(value)).toString('base64url')}`
+}
+
+function unpacked<T>(schema: z.ZodMiniType<T>, value: string | undefined): T | undefined {
+  if (value === undefined) return undefined
   try {
-    const text = inflateRawSync(Buffer.from(tag, 'base64url'), {maxOutputLength: MOST_PARTS_BYTES}).toString()
-    return partsFrom(z.parse(partsSchema, JSON.parse(text)))
+    const text = inflateRawSync(Buffer.from(value, 'base64url'), {maxOutputLength: MOST_BYTES}).toString()
+    return z.parse(schema, JSON.parse(text))
   } catch {
     return undefined
   }
@@ -62,11 +73,19 @@ export function backupFrom(service: ServiceSettings, snapshot: Snapshot, key: Si
     tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1)
   const sizeBytes = Number(valueOf('size') ?? summary?.total_bytes_processed) || 0
   const others = tags.filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
-  const parts = partsIn(valueOf(PARTS)) ?? (paths[0] === archiveOf(service) ? undefined : paths.map((name) => ({name})))
+  const folders = paths[0] === archiveOf(service) ? undefined : paths.map((name) => ({name}))
+  const parts = unpacked(partsSchema, valueOf(PARTS)) ?? folders
+  const notes = unpacked(z.string(), valueOf(NOTES))
   return {
     ...{id, service: service.name, run: valueOf('run') ?? '', time: Date.parse(time), sizeBytes, checksum: id},
     trust: key?.check(signedPart(snapshot, others), valueOf(SIGNATURE)) ?? 'unsigned',
-    ...defined({computer: hostname, host: valueOf('host'), volume: valueOf('volume'), parts}),
+    ...defined({
+      computer: hostname,
+      host: valueOf('host'),
+      volume: valueOf('volume'),
+      notes,
+      parts: parts && partsFrom(parts),
+    }),
     ...(valueOf('counts') !== undefined && {counts: valueOf('counts') === 'true'}),
   }
 }

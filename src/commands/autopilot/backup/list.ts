@@ -43,8 +43,8 @@ export default class AutopilotBackupList extends AutopilotCommand {
       ...listed.flatMap((one): readonly FoundBackup[] => (one.ok ? one.value : autopilot.state.backups(one.target))),
       ...copies.flatMap((one) => (one.ok ? one.value : [])),
     ]
-    const rows = found.map(({from, id, place, run, service, sizeBytes, state, time}) => ({
-      ...{service, time: new Date(time).toISOString(), sizeBytes, state, id, run, ...defined({from, place})},
+    const rows = found.map(({from, id, notes, place, run, service, sizeBytes, state, time}) => ({
+      ...{service, time: new Date(time).toISOString(), sizeBytes, state, id, run, ...defined({from, place, notes})},
     }))
     for (const service of services) {
       const elsewhere = check.elsewhere(service)
@@ -61,6 +61,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'from', default: rows.some(({from}) => from !== undefined)},
         {key: 'id', header: 'BACKUP', whole: true},
         {key: 'run', default: false},
+        {key: 'notes', default: false},
       ],
       nameKey: 'id',
       empty: 'no backups found',

@@ -20,6 +20,12 @@ export function quickRepository(): ReadonlyMap<string, Buffer> {
   return new Map(Object.entries(files).map(([name, data]) => [name, Buffer.from(data, 'base64')]))
 }
 
+export function putQuickRepository(folder: string): void {
+  for (const name of ['data', 'index', 'keys', 'locks', 'snapshots'])
+    fs.mkdirSync(path.join(folder, name), {recursive: true})
+  for (const [name, data] of quickRepository()) fs.writeFileSync(path.join(folder, name), data)
+}
+
 /** A computer with photos, an S3 server, and folders that stand for disks. */
 export class CopyLab {
   /** Commands run one after the other, because their output is captured. */

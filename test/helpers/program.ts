@@ -28,3 +28,6 @@ function isBuilt(): boolean {
     .map((name) => path.join(ROOT, 'src', name))
   return [path.join(ROOT, 'package.json'), ...sources].every((file) => fs.statSync(file).mtimeMs < built)
 }
+
+/** A time zone in which it is about noon now, so that nothing that a daemon does at night happens during a test. */
+export const NOON = `Etc/GMT${new Date().getUTCHours() < 12 ? '' : '+'}${new Date().getUTCHours() - 12}`

@@ -38,7 +38,9 @@ describe('completion in a real shell', () => {
   const start = (command: string, env: Readonly<Record<string, string>> = {}) => {
     const PATH = `${folder}:${path.dirname(process.execPath)}:${process.env.PATH}`
     const places = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: path.join(folder, command)}
-    session = new PtySession(command, {
+    // A busy computer may need longer for the names than a completion waits.
+    const known = "until homelab __complete bash 'homelab vm show scr' | grep -q scratch; do :; done"
+    session = new PtySession(`${known}; exec ${command}`, {
       ...cluster.env,
       ...places,
       PATH,

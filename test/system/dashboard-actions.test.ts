@@ -5,7 +5,7 @@ import http from 'node:http'
 import {text} from 'node:stream/consumers'
 
 import {actionsOf} from '../../src/autopilot/cli/actions.js'
-import {PROGRAM, RUNTIME} from '../helpers/program.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 import {GOOD, UpdateLab} from '../helpers/update-lab.js'
 
 const ACTIONS = Object.keys(actionsOf({} as never, {} as never))
@@ -62,7 +62,10 @@ describe('actions of the dashboard', () => {
     lab = await UpdateLab.start()
     lab.configure(GOOD, {}, {name: 'db', type: 'vm'})
     const file = 'homelab-autopilot.yaml'
-    lab.folder.write(file, JSON.stringify({...JSON.parse(lab.folder.read(file)), backup: {storage: 'nas'}}))
+    lab.folder.write(
+      file,
+      JSON.stringify({...JSON.parse(lab.folder.read(file)), timezone: NOON, backup: {storage: 'nas'}}),
+    )
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
     site = await Site.open()

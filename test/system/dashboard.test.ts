@@ -13,7 +13,7 @@ import {Database} from '../../src/autopilot/state/database.js'
 import {Messages} from '../../src/autopilot/state/messages.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {recordPast} from '../helpers/recorded-past.js'
-import {PROGRAM, RUNTIME} from '../helpers/program.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PAGES = [
@@ -80,7 +80,7 @@ describe('dashboard', () => {
     const copies = PLACES.map((name) => ({name, root: path.join(home, name), services: ['photos']}))
     for (const {root} of copies) fs.mkdirSync(root)
     const backup = {storage: 'nas', root: path.join(home, 'backups'), copies}
-    const file = {timezone: 'UTC', backup, services: SERVICES}
+    const file = {timezone: NOON, backup, services: SERVICES}
     const photos = path.join(home, 'photos')
     fs.mkdirSync(photos)
     fs.mkdirSync(path.join(photos, 'trip'), {recursive: true})

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
-import {randomBytes} from 'node:crypto'
+import {createCipheriv} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -13,6 +13,7 @@ import {FileMeasurer} from '../../src/autopilot/estimate/measure-files.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {StorageEstimates} from '../../src/autopilot/estimate/storage.js'
 import {BackupStores} from '../../src/autopilot/backup/stores.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
 import {StubAutopilot} from '../helpers/stub-autopilot.js'
 import {DEFAULTS} from '../helpers/autopilot-settings.js'
 
@@ -33,6 +34,12 @@ function numbers(seed: number): () => number {
 
 const random = numbers(1)
 const WORDS = Array.from({length: 3000}, () => Math.floor(random() * 1e9).toString(36))
+
+/** Data that cannot be compressed, and is the same in each run. */
+function randomBytes(size: number): Buffer {
+  const key = Buffer.from(Array.from({length: 16}, () => random() * 256))
+  return createCipheriv('aes-128-ctr', key, key).update(Buffer.alloc(Math.floor(size)))
+}
 
 function text(bytes: number): string {
   const words: string[] = []
@@ -95,9 +102,10 @@ describe('the estimate of storage', () => {
       fs.mkdirSync(source!)
       const restic = (...args: readonly string[]): void =>
         void execFileSync('restic', ['--repo', repository!, '--quiet', ...args], {
-          env: {...process.env, RESTIC_PASSWORD: 'x'},
+          env: {...process.env, RESTIC_PASSWORD: QUICK_PASSWORD},
         })
-      restic('init')
+      // A new repository would cut files at other places each time.
+      putQuickRepository(repository!)
       const programs = new Programs(process.env)
       let now = Date.UTC(2026, 0, 1, 3, 30)
       const backup = {...DEFAULTS.backup, root: archives!, retention: {last: VERSIONS}}

@@ -7,13 +7,14 @@ import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {chromium, type Browser, type Page, type ViewportSize} from 'playwright-core'
 import {SMTPServer} from 'smtp-server'
 
 import {demo} from '../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../src/simulator/fixtures/fixture.js'
 import {startCluster} from '../helpers/cluster.js'
-import {HOMELAB} from '../helpers/program.js'
+import {HOMELAB, NOON} from '../helpers/program.js'
 import {PtySession} from '../helpers/pty.js'
 import {GOOD} from '../helpers/update-lab.js'
 import {UpdatingGuests} from '../helpers/updating-guests.js'
@@ -159,7 +160,7 @@ describe('the first hour', () => {
     // As in a container: with systemd, it would be installed on this computer.
     fs.writeFileSync(path.join(home, 'systemctl'), '#!/bin/sh\necho offline\n', {mode: 0o755})
     const places = {HOME: home, HOMELAB_CONFIG_DIR: home, HOMELAB_AUTOPILOT_LISTEN: '127.0.0.1:0'}
-    const env = {...cluster.env, ...places, PATH: `${home}:${guests.env.PATH}`, TERM: 'xterm', TZ: 'UTC'}
+    const env = {...cluster.env, ...places, PATH: `${home}:${guests.env.PATH}`, TERM: 'xterm', TZ: NOON}
     const terminal = new PtySession('exec sh -i', env, {cols: 100, rows: 60})
     const context = await browser.newContext({viewport})
     context.setDefaultTimeout(0)
@@ -180,7 +181,8 @@ describe('the first hour', () => {
       await restorePicture(page)
       await page.click('a:text-is("Services")')
       await updateAndRollBack(page, () => guests.version(SHOP))
-      expect(messages.get(address)).to.contain('dns: rolled back')
+      // It is sent after the run has ended.
+      while (!messages.get(address)!.includes('dns: rolled back')) await sleep(50)
     } catch (error) {
       process.stdout.write(`${(await terminal.screen()).text}\n`)
       throw error

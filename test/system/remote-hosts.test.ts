@@ -11,7 +11,8 @@ import {ArchiveStore} from '../../src/autopilot/backup/archives.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {ResticStore} from '../../src/autopilot/backup/restic/store.js'
 
-const RUN = '20260131-033000-aaaa'
+/** Not that of other tests, which use /var/tmp at the same time. */
+const RUN = '20260131-033000-host'
 
 describe('backups of other hosts', () => {
   let folder: string

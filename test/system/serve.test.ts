@@ -6,7 +6,7 @@ import path from 'node:path'
 import type {Message} from '../../src/autopilot/settings/notification.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {ConfigFolder} from '../helpers/config-folder.js'
-import {PROGRAM, RUNTIME} from '../helpers/program.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 
 describe('autopilot serve', () => {
   let cluster: TestCluster
@@ -25,7 +25,7 @@ describe('autopilot serve', () => {
   /** Starts the daemon, and returns how to call its API. */
   async function serve() {
     child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
-      env: {...process.env, ...cluster.env, HOMELAB_CONFIG_DIR: folder.path},
+      env: {...process.env, ...cluster.env, HOMELAB_CONFIG_DIR: folder.path, TZ: NOON},
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     const [printed] = (await once(child.stdout!, 'data')) as [Buffer]

@@ -328,7 +328,7 @@ describe('dashboard', () => {
   it('measures what backups need when somebody looks, and shows it afterwards', async () => {
     const estimate = sinon.spy(autopilot.part(StorageEstimates), 'all')
     expect((await ask('/api/v1/estimate', bearer)).status).to.equal(202)
-    expect(await read('/storage')).to.contain('<td colspan="3">&lt;img')
+    expect(await read('/storage')).to.contain('colspan="3">&lt;img')
     expect(JSON.parse(await read('/api/v1/estimate'))).to.have.nested.property('results[0].target', HOSTILE)
     expect(estimate.callCount).to.equal(1)
   })

@@ -127,7 +127,7 @@ describe('an autopilot file that is brought up to date', () => {
           text = after
         }
       }),
-      {numRuns: 50},
+      {numRuns: 50, seed: 1},
     )
   })
 

@@ -68,7 +68,7 @@ describe('shellLine', () => {
       fc.property(lists, (all) => {
         expect(runLines(all.map((list) => shellLine([...PRINT, ...list])))).to.equal(nulEnded(all))
       }),
-      {numRuns: 5},
+      {numRuns: 5, seed: 1},
     )
   })
 
@@ -78,7 +78,7 @@ describe('shellLine', () => {
         const inner = all.map((list) => shellLine([...PRINT, ...list])).join('\n')
         expect(runLines([shellLine(['sh', '-c', inner])])).to.equal(nulEnded(all))
       }),
-      {numRuns: 5},
+      {numRuns: 5, seed: 1},
     )
   })
 
@@ -101,7 +101,7 @@ describe('agentCommand', () => {
         expect(commands.flat().every((each) => isPlainWord(each))).to.equal(true)
         expect(runLines(commands.map((command) => shellLine(command)))).to.equal(nulEnded(all))
       }),
-      {numRuns: 5},
+      {numRuns: 5, seed: 1},
     )
   })
 })

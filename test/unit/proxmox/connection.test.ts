@@ -15,6 +15,9 @@ import {answer, httpsServer, type Handler, type Received, type TestServer} from 
 
 const TOKEN_SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 
+/** Enough to connect on a busy computer. */
+const HANDSHAKE_MS = 2000
+
 describe('connection', () => {
   let certificate: TestCertificate
   let clock: FakeClock
@@ -270,7 +273,7 @@ describe('connection', () => {
             response.write('{"data":')
           }
         })
-        const connection = connect(server.url, {timeoutMs: 60, connectTimeoutMs: 100})
+        const connection = connect(server.url, {timeoutMs: 60, connectTimeoutMs: HANDSHAKE_MS})
         const error = (await connection.request('post', '/nodes'))._unsafeUnwrapErr()
         expect(error.problem).to.deep.equal({kind: 'lost', reason: 'timeout'})
         expect(server.received).to.have.length(1)
@@ -449,7 +452,7 @@ describe('connection', () => {
         const drip = setInterval(() => response.write(' '), 5)
         response.on('close', () => clearInterval(drip))
       })
-      const connection = connect(server.url, {connectTimeoutMs: 50, timeoutMs: 50})
+      const connection = connect(server.url, {connectTimeoutMs: HANDSHAKE_MS, timeoutMs: 50})
       const error = (await connection.request('post', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({kind: 'lost', reason: 'timeout'})
     })

@@ -9,7 +9,7 @@ import {promisify} from 'node:util'
 import {startCluster} from '../helpers/cluster.js'
 import {selfSigned, type TestCertificate} from '../helpers/certificate.js'
 import {copyKills} from '../helpers/copy-kills.js'
-import {CopyLab} from '../helpers/copy-lab.js'
+import {CopyLab, putQuickRepository} from '../helpers/copy-lab.js'
 import {GuestArchiveLab} from '../helpers/guest-archive-lab.js'
 import {PROGRAM, RUNTIME} from '../helpers/program.js'
 import {dice} from '../helpers/random-clusters.js'
@@ -123,6 +123,56 @@ describe('copies', function () {
     fs.renameSync(lab.at('drawer'), lab.at('usb'))
     expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).exitCode).to.equal(0)
     expect(fs.readFileSync(lab.at('photos/cat.jpg')).equals(photo)).to.equal(true)
+  })
+
+  const DAMAGES = {
+    'many files are damaged': (pack: string) => fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 1000, 700_000)),
+    'a file with data is gone': (pack: string) => fs.rmSync(pack),
+    'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
+  }
+  for (const [what, damage] of Object.entries(DAMAGES))
+    it(`are used if restic says that ${what}`, async () => {
+      lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+      putQuickRepository(lab.at('main/restic'))
+      for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
+      await lab.run('backup', 'run')
+      damage(execFileSync('find', [lab.at('main/restic/data'), '-size', '+700k'], {encoding: 'utf8'}).trim())
+      execFileSync('cp', ['-a', lab.at('main'), lab.at('damaged')])
+      const back = lab.keep()
+      const {stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('out'))
+      expect([stderr.includes('using the copy in usb'), lab.difference(lab.at('out'))], stderr).to.deep.equal([
+        true,
+        '',
+      ])
+      back()
+      fs.rmSync(lab.at('main'), {recursive: true})
+      fs.renameSync(lab.at('damaged'), lab.at('main'))
+      lab.write('photos/cat.jpg', 'today')
+      const inPlace = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
+      expect([inPlace.exitCode, lab.difference(lab.at('out'))], inPlace.stderr).to.deep.equal([0, ''])
+    })
+
+  it('are not needed for links and odd attributes, which restic restores in place', async () => {
+    lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    putQuickRepository(lab.at('main/restic'))
+    fs.symlinkSync('cat.jpg', lab.at('photos/best'))
+    fs.symlinkSync('cat.jpg', lab.at('photos/after'))
+    fs.symlinkSync('cat.jpg', lab.at('photos/all'))
+    execFileSync('mkfifo', [lab.at('photos/pipe')])
+    execFileSync('setfattr', ['-n', 'user.a=b', '-v', '1', lab.at('photos/cat.jpg')])
+    const photo = fs.readFileSync(lab.at('photos/cat.jpg'))
+    await lab.run('backup', 'run')
+    lab.write('photos/cat.jpg', 'today')
+    execFileSync('sh', ['-c', 'ln -sf dog.jpg after; rm all; echo file >all'], {cwd: lab.at('photos')})
+    const {exitCode, result} = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
+    expect(['after', 'all'].map((name) => fs.readlinkSync(lab.at(`photos/${name}`)))).to.deep.equal([
+      'cat.jpg',
+      'cat.jpg',
+    ])
+    expect([exitCode, fs.readFileSync(lab.at('photos/best')).equals(photo)], JSON.stringify(result)).to.deep.equal([
+      0,
+      true,
+    ])
   })
 
   it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {

@@ -543,8 +543,9 @@ describe('archives of files', () => {
       fs.mkdirSync(path.dirname(path.join(source, name)), {recursive: true})
       fs.writeFileSync(path.join(source, name), name)
     }
+    let runs = 0
     const leftOut = async (pattern: string) => {
-      const made = await store.make(service([source], {exclude: [pattern]}), {run: pattern.length + RUN, accept: false})
+      const made = await store.make(service([source], {exclude: [pattern]}), {run: `${++runs}${RUN}`, accept: false})
       const found: string[] = []
       const listing = new TarListing(({path: name}) => void found.push(name))
       await store.read(service([source]), made._unsafeUnwrap(), async (tar) => {
@@ -560,6 +561,10 @@ describe('archives of files', () => {
     expect(await leftOut('[cs][ao][cu]?*e')).to.deep.equal(['b/c/d/cache'])
     expect(await leftOut('.*')).to.deep.equal(['.git'])
     expect(await leftOut(`${source}/**/cache`)).to.deep.equal(['b/c/d/cache'])
+    // With a slash at the end, only folders are meant.
+    expect(await leftOut('[a-b.]*/')).to.deep.equal(['b/a.log', 'b/c/d/cache'])
+    expect(await leftOut('source/')).to.deep.equal([])
+    expect(await leftOut(`${source}/*/`)).to.deep.equal(['b/a.log', 'b/c/d/cache'])
   })
 
   it('name a disk among the files that is not mounted, also in the first backup', async () => {
@@ -706,6 +711,37 @@ describe('archives of files', () => {
     }
     for (const run of ['sun', 'again', 'mon']) expect(await losses(run, 'seq 9', run !== 'mon')).to.deep.equal([])
     expect((await losses('tue', 'true', false)).join()).to.contain('pg-5432.sql is empty')
+  })
+
+  it('miss one of several dumps for as long as pre does not write it', async () => {
+    const source = path.join(folder, 'source')
+    fs.mkdirSync(path.join(source, 'pg/16'), {recursive: true})
+    const earlier: ServiceBackup[] = []
+    const make = async (run: string, stopped = '') => {
+      execFileSync('find', [source, '-type', 'f', '-exec', 'touch', '-d', 'yesterday', '{}', '+'])
+      const dumps = ['mysql.sql', 'pg/16/all.sql', 'wiki-$(date +%s).sql']
+      const pre = dumps
+        .map((dump) => `${stopped !== '' && dump.startsWith(stopped) ? ':' : 'seq 9 >'} ${source}/${dump}`)
+        .join('; ')
+      return (await store.make(service([source], {pre}), {run, accept: false, earlier})).andTee((made) =>
+        earlier.unshift(made),
+      )
+    }
+    for (const run of ['mon', 'tue']) await make(run)
+    expect((await make('wed', 'pg'))._unsafeUnwrapErr().message).to.contain('pg/16/all.sql is old')
+    for (const run of ['thu', 'fri', 'sat']) {
+      const {parts = []} = (await make(run, 'wiki'))._unsafeUnwrap()
+      expect(parts.flatMap(({leftOut, name}) => (leftOut ? name : []))).to.deep.equal([`${source}/wiki-*.sql`])
+    }
+  })
+
+  it('do not take the dump of the backup a moment ago for their own', async () => {
+    const source = path.join(folder, 'source')
+    fs.mkdirSync(source)
+    execFileSync('sh', ['-c', 'seq 9 >db-first.sql; touch -d "10 seconds ago" db-first.sql'], {cwd: source})
+    const pre = `name=second; seq 9 >${source}/db-$name.sql; touch -d "1 second" ${source}/db-$name.sql`
+    const {parts = []} = (await store.make(service([source], {pre}), {run: RUN, accept: false}))._unsafeUnwrap()
+    expect(parts[1]).to.include({name: `${source}/db-*.sql`, files: 1})
   })
 
   it('have the copy of a database whatever is excluded', async () => {

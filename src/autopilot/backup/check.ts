@@ -111,7 +111,7 @@ export class BackupCheck {
    * @param withOthers also list backups of former guests and on other storages, for which every storage is read, even a slow one
    */
   async list(service: ServiceSettings, withOthers = true): Promise<Result<FoundBackup[], Failure>> {
-    const {state} = this.autopilot
+    const {settings, state} = this.autopilot
     const store = await this.autopilot.part(BackupStores).of(service)
     if (store.isErr()) return err(store.error)
     const stored = await this.stored(service)
@@ -119,6 +119,8 @@ export class BackupCheck {
     const {all, own} = stored.value
     const foreign = all.filter((backup) => !own.includes(backup))
     const others = (withOthers ? await store.value.others?.(service) : undefined) ?? ok([])
+    // Other storages may be places for copies, of which more is known.
+    const copies = settings.copies.flatMap(({name}) => state.backups(`${service.name}@${name}`))
     return others.map((found) =>
       [
         ...state.backups(service.name),
@@ -126,7 +128,10 @@ export class BackupCheck {
           ...{...backup, from: originOf(service, backup)},
           state: stateOf(backup),
         })),
-        ...found.map((backup) => ({...backup, state: 'verified' as const})),
+        ...found.map((backup) => ({
+          ...backup,
+          state: copies.find(({id}) => id === backup.id)?.state ?? stateOf(backup),
+        })),
       ].sort((a, b) => b.time - a.time),
     )
   }
@@ -157,8 +162,10 @@ export class BackupCheck {
     const own = stored.value.filter((backup) => !isForeign(this.autopilot, service, backup))
     const place = placeOfFiles(settings.backup, service)
     const [last = {place}] = state.places(service.name)
-    // After the place was changed, backups in the former place do not count as missing.
-    if (last.place !== place) state.syncBackups(service.name, own, place)
+    // After the place was changed, backups in the former place do not count as missing. After the state was lost, the newest
+    // must not be the only one that is known.
+    if (last.place !== place || state.newestBackup(service.name) === undefined)
+      state.syncBackups(service.name, own, place)
     const known = state.backups(service.name)
     // Backups that are recorded but not stored any more are missing. On a new computer, only backups of the former one exist, so
     // those are verified.
@@ -199,11 +206,7 @@ export class BackupCheck {
   private putVerified(backup: ServiceBackup, problem: string | undefined, isOwn = true): void {
     const {state} = this.autopilot
     state.transaction(() => {
-      const known = state.backups(backup.service).find(({id}) => id === backup.id)
-      const isUnverified = known?.state === 'unverified' && known.trace !== CHANGED
-      const now = problem !== undefined ? 'damaged' : isUnverified ? 'unverified' : 'verified'
-      const trace = backup.trace === CHANGED ? undefined : backup.trace
-      if (isOwn) state.putBackup({...backup, trace}, now, problem ?? (isUnverified ? known.problem : undefined))
+      if (isOwn) state.putRead(backup, problem)
       if (problem !== undefined)
         this.autopilot.part(Outbox).queue('backup_failed', backup.service, `damaged backup: ${problem}`)
     })
@@ -246,8 +249,7 @@ export class BackupCheck {
       : undefined
     if (isDoubtful && (read?.isErr() !== true || read.error.kind !== 'check-failed')) return
     const name = place === undefined ? service.name : `${service.name}@${place}`
-    const trace = backup.trace === CHANGED ? undefined : backup.trace
-    this.autopilot.state.putBackup({...backup, service: name, trace}, 'damaged', message)
+    this.autopilot.state.putRead({...backup, service: name}, message)
   }
 
   /**

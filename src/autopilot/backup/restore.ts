@@ -109,11 +109,15 @@ export class FileRestore {
       const kind = stored.error.details?.['reason'] === 'foreign-file' ? 'task-failed' : 'check-failed'
       await this.autopilot.part(BackupCheck).judge(service, backup, {...stored.error, kind})
       if (target !== undefined && fs.readdirSync(target).length > 0)
-        return err({...stored.error, hint: `What could be read is in ${target}; the files named here are incomplete`})
+        return err({...stored.error, hint: `What could be read is in ${target}, but some of its files are incomplete`})
     }
 
     // A backup is read completely before anything is changed.
-    const isPartial = target === undefined && stored.isErr() && stored.error.kind !== 'check-failed'
+    const isPartial =
+      target === undefined &&
+      stored.isErr() &&
+      stored.error.kind !== 'check-failed' &&
+      stored.error.details?.['isUntouched'] !== true
     const restored = isPartial
       ? stored.mapErr((failed) => ({...failed, details: {...failed.details, isPartial}}))
       : stored

@@ -80,10 +80,14 @@ export async function restorePath(
   autopilot: Autopilot,
   service: ServiceSettings,
   backup: FoundBackup,
-  {to = '.', wanted, ...flags}: ChangeFlags & {readonly to?: string | undefined; readonly wanted: string},
+  {to = '.', wanted, ...flags}: ChangeFlags & Chosen & {readonly to?: string | undefined; readonly wanted: string},
 ): Promise<object> {
   const folder = path.resolve(command.runtime.cwd, to)
-  const plan = await command.unwrap(autopilot.part(ChosenFiles).plan(service, backup, {folder, wanted}))
+  const plan = await command.unwrap(
+    withCopies(command, autopilot, {service, backup, flags}, (one) =>
+      autopilot.part(ChosenFiles).plan(service, one, {folder, wanted}),
+    ),
+  )
   return carryOut(command, plan, flags, {
     planned: ({path: from, target}) => `would restore ${from} to ${target}`,
     done: ({files, path: from, target}) =>

@@ -49,13 +49,18 @@ export class CopyChoice {
     // A copy that this computer has signed is better than a backup that anybody may have changed.
     const isGood = (found: Result<FoundBackup, Failure>): boolean =>
       found.isOk() && (choice.id !== undefined || !['damaged', 'unknown'].includes(found.value.state))
-    const {state} = this.autopilot
+    const {state, timing} = this.autopilot
     const least = usual?.isOk() === true && isGood(usual) ? usual.value.time : -Infinity
-    // If the newest backup is damaged, its copy is better than an older backup.
+    // If the newest backup is damaged or gone, its copy is better than an older backup.
     const isNewer = ({time}: {readonly time: number}): boolean => time > least && time <= (choice.before ?? Infinity)
-    const hasLost = state.backups(service.name).some((backup) => backup.state === 'damaged' && isNewer(backup))
-    if (usual !== undefined && isGood(usual) && (choice.id !== undefined || !hasLost)) return usual
     const targets = this.nearestFirst(service).filter(({place}) => (from ?? place.name) === place.name)
+    const isOther = ({run, time}: ServiceBackup): boolean =>
+      run !== usual?.unwrapOr(undefined)?.run && !isInFuture(time, timing.now())
+    const hasLost = [
+      ...state.backups(service.name).filter((backup) => backup.state === 'damaged'),
+      ...targets.flatMap(({name}) => state.backups(name)).filter((copy) => copy.state === 'verified' && isOther(copy)),
+    ].some((backup) => isNewer(backup))
+    if (usual !== undefined && isGood(usual) && (choice.id !== undefined || !hasLost)) return usual
     let best = usual
     const problems: string[] = []
     let newest: FoundBackup | undefined

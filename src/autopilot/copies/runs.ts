@@ -19,7 +19,7 @@ import type {ServiceBackup} from '../settings/run.js'
 import {isGuestService} from '../services/list.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {BackupStore} from '../settings/store.js'
-import {CHANGED, type Step} from '../state/state.js'
+import {CHANGED, type KnownBackup, type Step} from '../state/state.js'
 import {copyArchive, isOnDiskOf} from './folder.js'
 import {GuestArchives, nameOf} from './guests.js'
 import {reportOverdue} from './overdue.js'
@@ -253,7 +253,7 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     if (listed.isErr()) return listed
     const hadSome = state.backups(name).some((copy) => isOwn(copy))
     state.keepBackups(name, listed.value)
-    if (hadSome && state.newestBackup(name) === undefined)
+    if (hadSome && !service.isGone && state.newestBackup(name) === undefined)
       this.autopilot.part(Outbox).queue('backup_failed', name, 'all its copies are gone')
     const known = new Map(state.backups(name).map((copy) => [copy.id, copy]))
     const isUnsigned = listed.value.length > 0 && listed.value.every(({trust}) => trust === 'unsigned')
@@ -423,11 +423,11 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
     for (const copy of copies) {
       // Somebody may have put another one in its place.
       const checksum = known.get(copy.id)?.checksum ?? copy.checksum
-      const now = {...copy, service: name, ...defined({checksum})}
-      state.putBackup(now, problem === undefined ? 'verified' : 'damaged', problem)
+      state.putRead({...copy, service: name, ...defined({checksum})}, problem)
     }
 
-    if (problem !== undefined && copies.some(({id}) => known.get(id)?.state !== 'damaged')) this.report(name, problem)
+    const isNew = ({id, state: now}: KnownBackup): boolean => now === 'damaged' && known.get(id)?.state !== now
+    if (problem !== undefined && state.backups(name).some((copy) => isNew(copy))) this.report(name, problem)
   }
 }
 

@@ -280,8 +280,8 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
     paths: paths.map((one) => trimmed(one)),
-    // tar would not find a folder with a slash at its end.
-    exclude: exclude.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
+    // A plain path is compared with others, which have no slash at their end.
+    exclude: exclude.map((pattern) => (/^\/[^*?[]*$/.test(pattern) ? trimmed(pattern) : pattern)),
     ...defined({
       update: update && updateOf({host, ...update}, plugin, reading),
     }),

@@ -40,6 +40,8 @@ export interface Program {
   readonly env?: Readonly<Record<string, string>>
   /** The program is ended if it makes no progress for this time. Only for programs on this computer. */
   readonly patienceMs?: number
+  /** Matches the line of its error output that says why it has failed, if that may be followed by many others. */
+  readonly cause?: RegExp
 }
 
 /** A started program. The caller reads and writes its streams. */
@@ -56,6 +58,8 @@ export interface Ended {
   readonly code?: number
   /** The last part of its error output, without trailing line breaks. */
   readonly stderr: string
+  /** The first line that `Program.cause` matches. */
+  readonly cause?: string | undefined
   readonly notFound: boolean
   /** True if the program was killed because of its time limit. */
   readonly isLate?: boolean
@@ -139,7 +143,7 @@ export class Programs {
     await Promise.allSettled(this.#last)
   }
 
-  start({args, command, env, host, patienceMs}: Program): Running {
+  start({args, cause: telling, command, env, host, patienceMs}: Program): Running {
     const {isLimited, limitMs, signal} = this
     const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
     // Not for SSH: it may have started a master connection, which other programs share.
@@ -165,7 +169,9 @@ export class Programs {
     }
 
     let stderr = ''
+    let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      cause ??= telling && trimmedLines(stderr + text).find((line) => telling.test(line))
       stderr = (stderr + text).slice(-MOST_STDERR)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
@@ -183,7 +189,7 @@ export class Programs {
       child.on('close', (code) => {
         const end = (): void =>
           resolve({
-            ...{stderr: problem || stderr.trimEnd(), notFound: false},
+            ...{stderr: problem || stderr.trimEnd(), notFound: false, ...(cause !== undefined && {cause})},
             ...(standstill?.isOver === true && {isStuck: true}),
             ...(limit?.isOver === true || (code === null && signal !== undefined && isLate(signal))
               ? {isLate: true}
@@ -268,7 +274,7 @@ function sshWords(
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {code, isLate: wasLate, isStuck, notFound, stderr}: Ended,
+  {cause: told, code, isLate: wasLate, isStuck, notFound, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
   if (code !== undefined && accepted.includes(code)) return undefined
@@ -283,6 +289,7 @@ export function failureOfProgram(
     )
   }
 
+  if (told !== undefined) return failure('task-failed', `${command}${where} failed: ${told.slice(0, MOST_STDERR)}`)
   if (isStuck === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(

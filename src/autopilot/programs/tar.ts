@@ -63,11 +63,13 @@ export function unpackingProgram(target: string, host: Program['host']): Program
 
 /**
  * Returns patterns for tar and restic that leave out only what is inside of some folders: as it is, `cache` would also leave out
- * all of /mnt/cache/app.
+ * all of /mnt/cache/app. With a slash at its end, a pattern stands for what is in folders; neither program knows that.
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
-  return patterns.flatMap((pattern) => {
-    const text = pattern
+  return patterns.flatMap((given) => {
+    const name = given.replace(/(.)\/+$/, '$1')
+    const pattern = name === given ? name : `${name}/*`
+    const text = name
       .replaceAll(/[$()+.^{|}\\]/g, '\\$&')
       .replaceAll(/\*+|\[.+?\]|[?[\]]/g, (found) => (found[0] === '*' ? '[^/]*' : '[^/]'))
     const isAbove = !pattern.startsWith('/') && paths.some((path) => new RegExp(`/${text}(?:/|$)`).test(path))

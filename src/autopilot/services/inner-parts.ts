@@ -71,9 +71,15 @@ export async function withInnerParts(
     (await programs.run({command, args, host})).unwrapOr('')
   const words = pre.split(WORDS)
   const scripts = begun === undefined ? '' : await print('sh', ['-c', SCRIPTS, compose ?? '.', ...words])
-  const names = dumpNames(`${pre}\n${scripts}`)
-  const written = begun === undefined ? [] : await writtenSince(begun - TOLERANCE, {host, names, paths, programs})
-  const dumps = dumpParts(written ?? [], names, paths)
+  const commands = `${pre}\n${scripts}`
+  const names = dumpNames(commands)
+  const since = async (seconds: number) =>
+    begun === undefined ? [] : writtenSince(begun - seconds, {host, names, paths, programs})
+  const written = await since(TOLERANCE)
+  const dumps = dumpParts(written ?? [], commands, paths)
+  // What is a little older than a new dump is that of the backup before.
+  const fresh = dumps.size > 1 ? dumpParts((await since(0)) ?? [], commands, paths) : dumps
+  for (const [file, part] of dumps) if (!fresh.has(file) && [...fresh.values()].includes(part)) dumps.delete(file)
   const isOld = (file: string): boolean =>
     names.has(path.basename(file)) && written !== undefined && ![...dumps].flat().includes(file)
   // Some dumps are not written every time.
@@ -82,7 +88,9 @@ export async function withInnerParts(
   )
   const isDaily = (file: string): boolean => former.includes(file) && ![...unwritten, ...before].includes(file)
   // A dump may have another name since pre was changed.
-  const wanted = last.filter((file) => !DUMP.test(file) || names.has(path.basename(file)))
+  const wanted = [...new Set([...last, ...unwritten])].filter(
+    (file) => !DUMP.test(file) || names.has(path.basename(file)),
+  )
   const old = wanted.filter((file) => isOld(file))
   // Scripts that date their dumps often add others on some days.
   const stale = old.find((file) => isDaily(file) && (!file.includes('*') || dumps.size === 0))
@@ -131,16 +139,16 @@ function dumpNames(commands: string): ReadonlySet<string> {
 
 /**
  * Returns the part that each written file is. Its name stays the same from day to day, so it has `*` for folders named by dates,
- * and for what `names` leave open. Of files that differ only in their date, the last one counts.
+ * and for what `commands` leave open. Of files that differ only in their date, the last one counts.
  */
-function dumpParts(
-  files: readonly string[],
-  names: ReadonlySet<string>,
-  roots: readonly string[],
-): Map<string, string> {
+function dumpParts(files: readonly string[], commands: string, roots: readonly string[]): Map<string, string> {
+  const names = dumpNames(commands)
+  const named = new Set(commands.split(WORDS).flatMap((word) => word.split('/').slice(0, -1)))
   const fits = (name: string, pattern: string): boolean =>
     new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
-  const undated = (folder: string): string => (/^\d[\d_.-]*$/.test(folder) ? '*' : folder.replaceAll(DATE, '*'))
+  // A number that the commands name is no date, e.g. the version in postgresql/16.
+  const undated = (folder: string): string =>
+    /^\d[\d_.-]*$/.test(folder) && !named.has(folder) ? '*' : folder.replaceAll(DATE, '*')
   const newest = new Map(files.toSorted().map((file) => [file.replaceAll(DATE, '*'), file]))
   return new Map(
     [...newest.values()].flatMap((file) => {

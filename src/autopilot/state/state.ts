@@ -367,6 +367,18 @@ export class AutopilotState {
     return row && backupOf(row)
   }
 
+  /**
+   * Records what was found when a backup was read again. One that did not count stays so: as a verified one it would be restored,
+   * and as a damaged one it would be what the next backup is compared with.
+   * @param problem why it is damaged
+   */
+  putRead(backup: ServiceBackup, problem: string | undefined): void {
+    const known = this.backups(backup.service).find(({id}) => id === backup.id)
+    const read = {...backup, trace: backup.trace === CHANGED ? undefined : backup.trace}
+    if (known?.state === 'unverified' && known.trace !== CHANGED) this.putBackup(read, 'unverified', known.problem)
+    else this.putBackup(read, problem === undefined ? 'verified' : 'damaged', problem)
+  }
+
   putBackup(backup: ServiceBackup, state: BackupState, problem: string | undefined = undefined): void {
     const {checksum = null, id, parts, run, service, sizeBytes, time, trace = null} = backup
     this.database.run(
@@ -399,7 +411,7 @@ export class AutopilotState {
         if (change?.state === 'damaged' || change?.state === 'unverified') bad.push(change)
         if (before !== undefined) continue
         const loss = lossIn(backup, existing)
-        const state = backup.isDamaged === true ? 'damaged' : loss === undefined ? 'verified' : 'unverified'
+        const state = loss !== undefined ? 'unverified' : backup.isDamaged === true ? 'damaged' : 'verified'
         this.putBackup(backup, state, backup.problem ?? loss)
       }
 

@@ -40,9 +40,13 @@ export default class AutopilotStatus extends AutopilotCommand {
     const {health, settings, state, timing} = autopilot
     const asked = args.service === undefined ? settings.services : await this.named(settings.services, [args.service])
     this.progress.start('look at the backups')
-    const copies = copyTargets({...settings, services: asked})
+    // After a loss, the backups of what is not backed up any more count as well.
+    const services = asked.map((one) =>
+      flags.lost !== undefined && (one.isGone || state.newestBackup(one.name)) ? {...one, backup: true} : one,
+    )
+    const copies = copyTargets({...settings, services})
     await Promise.all([
-      autopilot.part(BackupCheck).look(asked),
+      autopilot.part(BackupCheck).look(services),
       autopilot.part(CopyRuns).look(copies, MOST_CHANGED_BYTES),
     ])
     this.progress.stop()

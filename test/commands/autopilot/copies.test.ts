@@ -51,6 +51,13 @@ describe('copies in other places', () => {
     for (day of days) expect((await run('backup', 'run')).exitCode).to.equal(0)
   }
 
+  function damageNewest(): void {
+    const name = fs.readdirSync(at('main/photos')).findLast((one) => one.includes('.tar'))
+    const data = fs.readFileSync(at(`main/photos/${name}`))
+    data[30] = data[30]! ^ 1
+    fs.writeFileSync(at(`main/photos/${name}`), data)
+  }
+
   /** Returns the messages that were sent since the last call. */
   function messages(): string {
     const lines = fs.readFileSync(at('messages'), 'utf8').split('\n').filter(Boolean)
@@ -108,6 +115,43 @@ describe('copies in other places', () => {
       fs.rmSync(at('state'), {recursive: true})
     }
   })
+
+  it('are restored instead of an older backup if the newest one is gone', async () => {
+    configure({copies: [disk('usb')]})
+    await backUp(0)
+    const old = fs.readdirSync(at('main/photos'))
+    fs.writeFileSync(at('photos/cat.jpg'), 'meow')
+    await backUp(1)
+    for (const name of fs.readdirSync(at('main/photos'))) if (!old.includes(name)) fs.rmSync(at(`main/photos/${name}`))
+    expect((await run('backup', 'restore', 'photos', '--to', at('out'))).stderr).to.contain('using the copy in usb')
+    expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('meow')
+  })
+
+  it('give back a single file of a damaged backup', async () => {
+    configure({copies: [disk('usb')]})
+    await backUp(0)
+    damageNewest()
+    const {stderr} = await run('backup', 'restore', 'photos', '--path', 'cat.jpg', '--to', at('out'))
+    expect(stderr).to.contain('using the copy in usb')
+    expect(fs.readFileSync(at('out/cat.jpg'), 'utf8')).to.equal('purr')
+  })
+
+  for (const isStateLost of [false, true])
+    it(`and backups are not replaced because one that did not count is damaged${isStateLost ? ', and the state lost' : ''}`, async () => {
+      configure({retention: {keep_last: 1}, copies: [disk('usb')]})
+      await backUp(0)
+      fs.rmSync(at('photos/cat.jpg'))
+      fs.writeFileSync(at('photos/lost+found'), '')
+      day = 1
+      expect((await run('backup', 'run')).exitCode).to.equal(10)
+      damageNewest()
+      if (isStateLost) fs.rmSync(at('state'), {recursive: true})
+      expect((await run('backup', 'verify')).exitCode).to.equal(10)
+      day = 2
+      expect((await run('backup', 'run')).exitCode).to.equal(10)
+      await run('backup', 'restore', 'photos', '--to', at('out'))
+      expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('purr')
+    })
 
   describe('of which most have expired', () => {
     const count = (): number => fs.readdirSync(at('usb/photos')).filter((name) => name.endsWith('.json')).length
@@ -173,6 +217,29 @@ describe('copies in other places', () => {
       expect(exitCode, JSON.stringify(result)).to.equal(0)
     })
 
+    it('of a deleted guest, or of a service that is not backed up any more, count only while they are there', async () => {
+      configure({copies: [disk('usb', {place: 'office'})]})
+      await backUp(0)
+      configure(
+        {},
+        {name: 'photos', type: 'generic', backup_paths: [at('photos')], backup: false, host: 'root@far.lan'},
+      )
+      fs.rmSync(at('main/photos'), {recursive: true})
+      expect((await run('status', '--lost', 'far.lan')).result[0]).not.to.have.property('place')
+
+      const backup = {storage: 'local', copies: [{name: 'second', storage: 'nas'}]}
+      const except = ['web', 'db', 'git', 'ci', 'scratch', 'playground', 'proxy']
+      fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({guests: 'all', except, backup}))
+      await backUp(0)
+      await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])
+      const left = async () =>
+        (await run('status', '--lost', 'local')).result.find(({service}: {service: string}) => service === 'dns')
+      expect(await left()).to.include({place: 'second', state: 'ok'})
+      const volumes = cluster.simulator.world.store.of('volumes')
+      for (const one of [...volumes.values()]) if (one.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(one))
+      expect(await left()).to.include({state: 'problem'})
+    })
+
     it('are not judged while the cluster does not answer', async () => {
       configure({storage: 'nas'}, db)
       await backUp(0)
@@ -234,6 +301,25 @@ describe('copies in other places', () => {
       for (const one of on('pbs')) volumes().delete(volumeKey(one))
       const restored = await run('backup', 'restore', 'db', '--from', 'offsite', '--as', 'again')
       expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
+    })
+
+    it('of a backup that does not count do not count either, however often they are read', async () => {
+      addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
+      const [good] = on('pbs')
+      for (const one of [...volumes().values()])
+        if (one.vmid === good!.vmid && !one.volid.includes(':backup/'))
+          put({...one, used: 1e6, data: 1e6} as VolumeRecord)
+      await cluster.simulator.world.clock.advance(DAY_MS / 1000)
+      day = 1
+      expect((await run('backup', 'run')).exitCode).to.equal(10)
+      sync()
+      await status()
+      await run('backup', 'verify', '--from', 'offsite')
+      for (const one of on('pbs')) volumes().delete(volumeKey(one))
+      for (const from of [[], ['--from', 'offsite']]) {
+        const {result} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
+        expect(JSON.stringify(result)).to.contain(good!.volid.replace('pbs:', 'far:'))
+      }
     })
 
     it('are in the recovery kit', async () => {

@@ -54,6 +54,12 @@ const FIRST_ANSWER_MS = 30_000
 /** For Go programs such as restic: they tidy up more often, which costs little time. */
 const LITTLE_MEMORY = {GOGC: '20'}
 
+/** What restic says about data that is damaged or gone. */
+export const UNREADABLE =
+  /ciphertext verification failed|not found in (?:repository|index)|invalid (?:data|hash)|<data\/.*(?:not exist|no such file)/
+/** Commands that read a backup. After damage, they go on with other files, or print the stack of Go. */
+const RESTORING: ReadonlySet<string | undefined> = new Set(['dump', 'ls', 'restore'])
+
 /** Commands that write nothing but a lock. */
 const READING: ReadonlySet<string | undefined> = new Set(['check', 'dump', 'ls', 'restore', 'stats'])
 
@@ -187,6 +193,27 @@ export class ResticRepository {
     return this.patiently(() => this.inTurn(() => this.programs.run({...program.value, env, patienceMs})))
   }
 
+  /** Runs a command, and returns all of its error output with the result. */
+  async reported(
+    args: readonly string[],
+    isPatient = true,
+  ): Promise<{readonly result: Result<void, Failure>; readonly report: string}> {
+    const program = await this.program(args)
+    let report = ''
+    if (program.isErr()) return {result: err(program.error), report}
+    const run = async (): Promise<Result<void, Failure>> => {
+      const {ended, process: restic} = this.programs.start(program.value)
+      report = ''
+      restic.stdin.end()
+      restic.stdout.resume()
+      restic.stderr.on('data', (text: string) => (report += text))
+      const failed = failureOfProgram(program.value, await ended)
+      return failed === undefined ? ok() : err(failed)
+    }
+    const result = await this.patiently(() => this.inTurn(run), isPatient)
+    return {result, report}
+  }
+
   /** Lets restic find out again what is in the repository. */
   async index(): Promise<Result<string, Failure>> {
     return this.run((await this.isSince(16)) ? ['repair', 'index'] : ['rebuild-index'])
@@ -217,6 +244,7 @@ export class ResticRepository {
     return (await this.login()).map((env) => ({
       ...{command: 'restic', args: [...lock, ...args], env: {...LITTLE_MEMORY, ...env}},
       patienceMs: ANSWER_MS,
+      ...(RESTORING.has(args[0]) && {cause: UNREADABLE}),
     }))
   }
 

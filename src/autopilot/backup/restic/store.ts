@@ -11,19 +11,15 @@ import type {ServiceSettings} from '../../settings/settings.js'
 import type {FileStore, MakeOptions} from '../../settings/store.js'
 import {betweenCommands, pathsOf, restoreWritten} from '../host-files.js'
 import {changed} from '../manifest.js'
-import {drained} from '../packing.js'
-import {foreignFile, isBelow, PlaceGuard, restorableRoots} from '../places.js'
+import {PlaceGuard} from '../places.js'
 import {RepositoryCheck} from './check.js'
-import {ResticRepository, withoutLogin} from './repository.js'
+import {FilesInPlace} from './in-place.js'
+import {ResticRepository, UNREADABLE, withoutLogin} from './repository.js'
 import {archiveOf, backupFrom, COMPLETE, partsTag, UNFINISHED, type Snapshot} from './snapshots.js'
 import {SnapshotWriter} from './write.js'
 
 /** How much is read while somebody waits for the list of backups: about two minutes on a hard disk. */
 export const MOST_CHANGED_BYTES = 2e10
-
-/** What restic says about data that is damaged or gone. */
-const UNREADABLE =
-  /ciphertext verification failed|not found in (?:repository|index)|invalid (?:data|hash)|<data\/.*(?:not exist|no such file)/
 
 /**
  * Backups of files in a restic repository, which stores equal data only once. Local files are stored individually. Those of
@@ -187,7 +183,8 @@ export class ResticStore extends ResticRepository implements FileStore {
     if (problem !== undefined && !stdout.readableEnded) restic.process.kill()
     const ended = await restic.ended
     // If restic has ended early, its own message says more.
-    const failed = problem !== undefined && !ended.code ? problem : failureOfProgram(dump.value, ended)
+    const hasFailed = Boolean(ended.code) || ended.cause !== undefined
+    const failed = (hasFailed ? undefined : problem) ?? failureOfProgram(dump.value, ended) ?? problem
     return failed === undefined ? ok(undefined) : err(await this.#explained(id, failed))
   }
 
@@ -217,18 +214,9 @@ export class ResticStore extends ResticRepository implements FileStore {
     const {paths} = snapshot.value
     const archive = paths.find((file) => file === archiveOf(service))
     if (archive === undefined) {
-      const placed = target === undefined ? await this.#checkPlaces(service, id) : ok()
-      if (placed.isErr()) return err(placed.error)
-      const checked = target === undefined ? await this.#checkLinks(id, paths) : ok()
-      if (checked.isErr()) return err(checked.error)
-      // restic would overwrite a file before it finds that its data is damaged.
-      const read = target === undefined ? await this.read(service, backup, drained) : ok()
-      if (read.isErr()) return read
-      const sparse = (await this.isSince(15)) ? ['--sparse'] : []
-      const restored = await this.run(['restore', id, '--target', target ?? '/', ...sparse])
-      return restored.isOk()
-        ? ok()
-        : err(target === undefined ? restored.error : await this.#explained(id, restored.error))
+      if (target === undefined) return this.#restoreInPlace(service, backup, paths)
+      const restored = await this.run(['restore', id, '--target', target, ...(await this.#sparse())])
+      return restored.isOk() ? ok() : err(await this.#explained(id, restored.error))
     }
 
     const dump = await this.program(['dump', id, archive])
@@ -236,10 +224,10 @@ export class ResticStore extends ResticRepository implements FileStore {
     if (dump.isErr()) return err(dump.error)
     if (target === undefined) {
       const guard = await PlaceGuard.of(service, this.programs)
-      if (guard.isErr()) return err(guard.error)
+      if (guard.isErr()) return err(untouched(guard.error))
       const read = await this.read(service, backup, (tar) => guard.value.read(tar))
       const checked = read.andThen(() => guard.value.result)
-      if (checked.isErr()) return err(checked.error)
+      if (checked.isErr()) return err(untouched(checked.error))
     }
 
     const [restic, tar] = [this.programs.start(dump.value), this.programs.start(unpack)]
@@ -249,38 +237,24 @@ export class ResticStore extends ResticRepository implements FileStore {
     return failed === undefined ? ok(undefined) : err(target === undefined ? failed : await this.#explained(id, failed))
   }
 
-  /** Fails if a snapshot has files outside of the folders of its service: whoever can write to the repository could have put them there. */
-  async #checkPlaces(service: ServiceSettings, id: string): Promise<Result<void, Failure>> {
-    const roots = await restorableRoots(service, this.programs)
-    if (roots.isErr()) return err(roots.error)
-    let outside: string | undefined
-    const listed = await this.entries(id, ({path: name, type}) => {
-      if (type !== 'dir' && !isBelow(name, roots.value)) outside ??= name
-    })
-    return listed.andThen(() => (outside === undefined ? ok(undefined) : err(foreignFile(service, outside))))
+  /** Overwrites files with those of a snapshot of folders. */
+  async #restoreInPlace(
+    service: ServiceSettings,
+    backup: ServiceBackup,
+    paths: readonly string[],
+  ): Promise<Result<void, Failure>> {
+    const files = new FilesInPlace(this, backup.id)
+    const checked = await files.check(service, paths)
+    if (checked.isErr()) return err(untouched(await this.#explained(backup.id, checked.error)))
+    // restic would overwrite a file before it finds that its data is damaged.
+    let read = await this.read(service, backup, (tar) => files.read(tar))
+    // Some names of attributes do not fit into an archive of tar.
+    if (read.isErr() && read.error.message.includes('cannot encode header')) read = await this.verify(service, backup)
+    return read.isErr() ? read.mapErr(untouched) : files.overwrite(await this.#sparse())
   }
 
-  /** Fails if a file or folder was replaced by a symbolic link since the backup: restic would follow it, and write to another place. */
-  async #checkLinks(id: string, paths: readonly string[]): Promise<Result<void, Failure>> {
-    const existing = paths.filter((one) => fs.lstatSync(one, {throwIfNoEntry: false}) !== undefined)
-    if (existing.length === 0) return ok(undefined)
-    const found = await this.programs.run({command: 'find', args: [...existing, '-type', 'l', '-print0']})
-    if (found.isErr()) return err(found.error)
-    const links = new Set(found.value.split('\0').map((name) => comparable(name)))
-    let changed: string | undefined
-    const listed = await this.entries(id, ({path: name, type}) => {
-      if (type !== 'symlink' && links.has(comparable(name))) changed ??= name
-    })
-    if (listed.isErr()) return err(listed.error)
-    return changed === undefined
-      ? ok(undefined)
-      : fail(
-          'refused',
-          `${changed} was not a symbolic link when it was backed up, and restic would write to its target`,
-          {
-            hint: 'Remove the link first, or restore to another folder with --to DIR',
-          },
-        )
+  async #sparse(): Promise<string[]> {
+    return (await this.isSince(15)) ? ['--sparse'] : []
   }
 
   /** Checks only that there are files, because restic verifies their contents while it restores them. */
@@ -315,7 +289,7 @@ export class ResticStore extends ResticRepository implements FileStore {
   }
 }
 
-/** Replaces invalid characters in a file name by a single one, because programs print different numbers of them. */
-function comparable(name: string): string {
-  return name.replaceAll(/\uFFFD+/g, '\uFFFD')
+/** Marks a failure of a restore in place that has not changed anything. */
+function untouched(failed: Failure): Failure {
+  return {...failed, details: {...failed.details, isUntouched: true}}
 }

@@ -1,0 +1,100 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {TarListing} from '../../programs/tar.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {foreignFile, isBelow, restorableRoots} from '../places.js'
+import type {ResticRepository} from './repository.js'
+
+/** Overwrites the files of a service with those of a snapshot: first `check`, then `read`, then `overwrite`. */
+export class FilesInPlace {
+  /** The types of the links, pipes and devices in the snapshot. */
+  readonly #special = new Map<string, string>()
+  /** Where its symbolic links lead. */
+  readonly #targets = new Map<string, string>()
+
+  constructor(
+    private readonly repository: ResticRepository,
+    private readonly id: string,
+  ) {}
+
+  /**
+   * Fails if the snapshot has files outside of the folders of its service: whoever can write to the repository could have put them
+   * there.
+   * @param paths the folders that the snapshot names
+   */
+  async check(service: ServiceSettings, paths: readonly string[]): Promise<Result<void, Failure>> {
+    const roots = await restorableRoots(service, this.repository.programs)
+    if (roots.isErr()) return err(roots.error)
+    let outside: string | undefined
+    const listed = await this.repository.entries(this.id, ({path: name, type}) => {
+      if (type !== 'dir' && !isBelow(name, roots.value)) outside ??= name
+      if (type !== 'dir' && type !== 'file') this.#special.set(name, type)
+    })
+    if (listed.isErr()) return listed
+    return outside === undefined ? this.#checkLinks(paths) : err(foreignFile(service, outside))
+  }
+
+  /** Fails if a file or folder was replaced by a symbolic link since the backup: restic would follow it, and write to another place. */
+  async #checkLinks(paths: readonly string[]): Promise<Result<void, Failure>> {
+    const existing = paths.filter((one) => fs.lstatSync(one, {throwIfNoEntry: false}) !== undefined)
+    if (existing.length === 0) return ok(undefined)
+    const found = await this.repository.programs.run({command: 'find', args: [...existing, '-type', 'l', '-print0']})
+    if (found.isErr()) return err(found.error)
+    const links = new Set(found.value.split('\0').map((name) => comparable(name)))
+    let changed: string | undefined
+    const listed = await this.repository.entries(this.id, ({path: name, type}) => {
+      if (type !== 'symlink' && links.has(comparable(name))) changed ??= name
+    })
+    if (listed.isErr()) return err(listed.error)
+    return changed === undefined
+      ? ok(undefined)
+      : fail(
+          'refused',
+          `${changed} was not a symbolic link when it was backed up, and restic would write to its target`,
+          {
+            hint: 'Remove the link first, or restore to another folder with --to DIR',
+          },
+        )
+  }
+
+  /** Reads the snapshot as an archive of tar. */
+  async read(tar: AsyncIterable<Uint8Array>): Promise<void> {
+    const listing = new TarListing(({link, path: name, type}) => {
+      if (type === 'symlink' && link !== undefined) this.#targets.set(path.resolve('/', name), link)
+    })
+    for await (const _ of listing.through(tar));
+    await listing.end()
+  }
+
+  /**
+   * Restores the files. Older versions of restic fail to replace links, pipes and devices, so those that have changed are removed
+   * first. The others stay: restic itself may need them, e.g. /etc/resolv.conf.
+   */
+  async overwrite(options: readonly string[]): Promise<Result<void, Failure>> {
+    for (const [name, type] of this.#special)
+      if (!this.#isUnchanged(name, type)) await fs.promises.unlink(name).catch(() => {})
+    const {report, result} = await this.repository.reported(['restore', this.id, '--target', '/', ...options])
+    const kept = [...report.matchAll(/^ignoring error for (.*?): .*file exists$/gm)].filter(([, name = '']) => {
+      const type = this.#special.get(name)
+      return type !== undefined && this.#isUnchanged(name, type)
+    })
+    return new RegExp(`^Fatal: There were ${kept.length} errors`, 'm').test(report) ? ok() : result
+  }
+
+  #isUnchanged(name: string, type: string): boolean {
+    try {
+      const now = fs.lstatSync(name)
+      if (type === 'symlink') return fs.readlinkSync(name) === this.#targets.get(name)
+      return type === 'fifo' ? now.isFIFO() : now.isBlockDevice() || now.isCharacterDevice() || now.isSocket()
+    } catch {
+      return false
+    }
+  }
+}
+
+/** Replaces invalid characters in a file name by a single one, because programs print different numbers of them. */
+function comparable(name: string): string {
+  return name.replaceAll(/\uFFFD+/g, '\uFFFD')
+}

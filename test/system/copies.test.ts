@@ -158,13 +158,18 @@ describe('copies', function () {
     fs.symlinkSync('cat.jpg', lab.at('photos/best'))
     fs.symlinkSync('cat.jpg', lab.at('photos/after'))
     fs.symlinkSync('cat.jpg', lab.at('photos/all'))
+    // As a pattern, this name would stand for cat.jpg.
+    fs.symlinkSync('cat.jpg', lab.at('photos/c*'))
     execFileSync('mkfifo', [lab.at('photos/pipe')])
     execFileSync('setfattr', ['-n', 'user.a=b', '-v', '1', lab.at('photos/cat.jpg')])
     const photo = fs.readFileSync(lab.at('photos/cat.jpg'))
     await lab.run('backup', 'run')
     lab.write('photos/cat.jpg', 'today')
-    execFileSync('sh', ['-c', 'ln -sf dog.jpg after; rm all; echo file >all'], {cwd: lab.at('photos')})
+    execFileSync('sh', ['-c', 'ln -sf dog.jpg after; rm all; echo file >all; chmod 0 pipe'], {cwd: lab.at('photos')})
+    const best = () => fs.lstatSync(lab.at('photos/best')).ctimeMs
+    const before = best()
     const {exitCode, result} = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
+    expect([best(), fs.statSync(lab.at('photos/pipe')).mode & 0o600]).to.deep.equal([before, 0o600])
     expect(['after', 'all'].map((name) => fs.readlinkSync(lab.at(`photos/${name}`)))).to.deep.equal([
       'cat.jpg',
       'cat.jpg',
@@ -173,6 +178,20 @@ describe('copies', function () {
       0,
       true,
     ])
+  })
+
+  it('that somebody has forged do not reach through a link, whatever folders they name', async () => {
+    lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    putQuickRepository(lab.at('main/restic'))
+    await lab.run('backup', 'run')
+    const script = `mkdir -p outside "forged$HOME/photos/link"; echo precious >outside/file; ln -s ../outside photos/link; cd forged
+      mkfifo ".$HOME/photos/link/file"; restic backup -q --tag homelab,service=photos,run=forged "\${HOME#/}/photos"; rm -r ./*`
+    const login = {RESTIC_REPOSITORY: lab.at('main/restic'), RESTIC_PASSWORD_FILE: lab.at('cloud.password')}
+    execFileSync('sh', ['-ec', script], {cwd: lab.home, env: {...process.env, ...login, HOME: lab.home}})
+    const {id} = (await lab.run('backup', 'list')).result.find(({run}: {run: string}) => run === 'forged')
+    const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--in-place', '--yes')
+    expect(result.error.message).to.contain('was not a symbolic link')
+    expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
   })
 
   it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {

@@ -563,7 +563,7 @@ describe('archives of files', () => {
     expect(await leftOut(`${source}/**/cache`)).to.deep.equal(['b/c/d/cache'])
     // With a slash at the end, only folders are meant.
     expect(await leftOut('[a-b.]*/')).to.deep.equal(['b/a.log', 'b/c/d/cache'])
-    expect(await leftOut('source/')).to.deep.equal([])
+    expect(await leftOut('sour?e/')).to.deep.equal([])
     expect(await leftOut(`${source}/*/`)).to.deep.equal(['b/a.log', 'b/c/d/cache'])
   })
 

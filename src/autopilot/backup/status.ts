@@ -239,7 +239,8 @@ export function copyStatus(
   const last = state.lastStep(name, 'copy')
   const failed = last?.outcome === 'failed' ? String(last.result?.['message']) : undefined
   const reason = isAhead ? AHEAD : (look?.problem ?? latest?.problem ?? (place.isSynced ? NOT_SYNCED : failed))
-  const what = one === 'missing' ? 'has no copy' : one === 'damaged' ? 'has a damaged copy' : 'has only an old copy'
+  const bad = latest?.state === 'unverified' ? 'has a copy that does not count' : 'has a damaged copy'
+  const what = one === 'missing' ? 'has no copy' : one === 'damaged' ? bad : 'has only an old copy'
   return {
     ...{place: place.name, state: one},
     ...defined({

@@ -19,7 +19,7 @@ import type {ServiceBackup} from '../settings/run.js'
 import {isGuestService} from '../services/list.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {BackupStore} from '../settings/store.js'
-import {CHANGED, type KnownBackup, type Step} from '../state/state.js'
+import {CHANGED, lossIn, type KnownBackup, type Step} from '../state/state.js'
 import {copyArchive, isOnDiskOf} from './folder.js'
 import {GuestArchives, nameOf} from './guests.js'
 import {reportOverdue} from './overdue.js'
@@ -265,7 +265,12 @@ export class CopyRuns extends Runs<CopyTarget, CopyResult, CopyOptions> {
       if (isArrived) {
         // A copy of a backup that does not count is no better.
         const original = state.backups(service.name).find(({run}) => run === found.run)
-        const doubt = original?.state === 'unverified' ? original.problem : undefined
+        const doubt =
+          original === undefined
+            ? lossIn(found, listed.value)
+            : original.state === 'unverified'
+              ? original.problem
+              : undefined
         const is = isDamaged ? 'damaged' : doubt === undefined ? 'verified' : 'unverified'
         state.putBackup({...found, service: name}, is, isDamaged ? problem : doubt)
         return isDamaged ? problem : []

@@ -280,8 +280,8 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
     paths: paths.map((one) => trimmed(one)),
-    // A plain path is compared with others, which have no slash at their end.
-    exclude: exclude.map((pattern) => (/^\/[^*?[]*$/.test(pattern) ? trimmed(pattern) : pattern)),
+    // With the slash, a folder would have to be opened, which is often not allowed, e.g. for lost+found.
+    exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
       update: update && updateOf({host, ...update}, plugin, reading),
     }),

@@ -88,7 +88,10 @@ export async function withInnerParts(
   )
   const isDaily = (file: string): boolean => former.includes(file) && ![...unwritten, ...before].includes(file)
   // A dump may have another name since pre was changed.
-  const wanted = [...new Set([...last, ...unwritten])].filter(
+  // It stays missing, unless its successors are in another folder, e.g. that of the next month.
+  const hasMoved = (file: string): boolean =>
+    path.basename(file).includes('*') && [...dumps.values()].some((part) => path.basename(part) === path.basename(file))
+  const wanted = [...new Set([...last, ...unwritten.filter((file) => !hasMoved(file))])].filter(
     (file) => !DUMP.test(file) || names.has(path.basename(file)),
   )
   const old = wanted.filter((file) => isOld(file))

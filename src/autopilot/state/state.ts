@@ -102,7 +102,7 @@ function changeOf(before: KnownBackup, backup: ServiceBackup): Change | undefine
 }
 
 /** Returns why a backup that is not recorded does not count. Most backups say themselves whether they do. */
-function lossIn(backup: ServiceBackup, existing: readonly ServiceBackup[]): string | undefined {
+export function lossIn(backup: ServiceBackup, existing: readonly ServiceBackup[]): string | undefined {
   if (backup.counts === true) return undefined
   const earlier = existing.filter(({counts, time}) => time < backup.time && counts !== false)
   // The first backup cannot be compared with earlier ones.

@@ -303,24 +303,27 @@ describe('copies in other places', () => {
       expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
     })
 
-    it('of a backup that does not count do not count either, however often they are read', async () => {
-      addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
-      const [good] = on('pbs')
-      for (const one of [...volumes().values()])
-        if (one.vmid === good!.vmid && !one.volid.includes(':backup/'))
-          put({...one, used: 1e6, data: 1e6} as VolumeRecord)
-      await cluster.simulator.world.clock.advance(DAY_MS / 1000)
-      day = 1
-      expect((await run('backup', 'run')).exitCode).to.equal(10)
-      sync()
-      await status()
-      await run('backup', 'verify', '--from', 'offsite')
-      for (const one of on('pbs')) volumes().delete(volumeKey(one))
-      for (const from of [[], ['--from', 'offsite']]) {
-        const {result} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
-        expect(JSON.stringify(result)).to.contain(good!.volid.replace('pbs:', 'far:'))
-      }
-    })
+    for (const isSeen of [true, false])
+      it(`of a backup that does not count do not count either, ${isSeen ? 'however often they are read' : 'also if it is gone'}`, async () => {
+        addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
+        const [good] = on('pbs')
+        for (const one of [...volumes().values()])
+          if (one.vmid === good!.vmid && !one.volid.includes(':backup/'))
+            put({...one, used: 1e6, data: 1e6} as VolumeRecord)
+        await cluster.simulator.world.clock.advance(DAY_MS / 1000)
+        day = 1
+        expect((await run('backup', 'run')).exitCode).to.equal(10)
+        sync()
+        if (!isSeen) volumes().delete(volumeKey(on('pbs').find(({volid}) => volid !== good!.volid)!))
+        if (!isSeen) await run('backup', 'list')
+        await status()
+        await run('backup', 'verify', '--from', 'offsite')
+        for (const one of on('pbs')) volumes().delete(volumeKey(one))
+        for (const from of [[], ['--from', 'offsite']]) {
+          const {result} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
+          expect(JSON.stringify(result)).to.contain(good!.volid.replace('pbs:', 'far:'))
+        }
+      })
 
     it('are in the recovery kit', async () => {
       const {files, places} = (await run('recovery-kit', '--yes')).result

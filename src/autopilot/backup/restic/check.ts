@@ -2,6 +2,7 @@ import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {failureOfProgram} from '../../programs/program.js'
 import {GONE} from '../../programs/standstill.js'
 import {idsIn, ResticDamage} from './damage.js'
 import {withoutLogin, type ResticRepository} from './repository.js'
@@ -59,7 +60,22 @@ export class RepositoryCheck {
 
   /** Reads a part of the repository. Damaged data is taken out of it, so that the next backups store it again. */
   async read(options: readonly string[], isPatient = true): Promise<Result<void, Failure>> {
-    const {report, result: checked} = await this.repository.reported(['check', ...options], isPatient)
+    const program = await this.repository.program(['check', ...options])
+    if (program.isErr()) return err(program.error)
+    let report = ''
+    const checked = await this.repository.patiently(
+      () =>
+        this.repository.inTurn(async () => {
+          const {ended, process: restic} = this.repository.programs.start(program.value)
+          report = ''
+          restic.stdin.end()
+          restic.stdout.resume()
+          restic.stderr.on('data', (text: string) => (report += text))
+          const failed = failureOfProgram(program.value, await ended)
+          return failed === undefined ? ok(undefined) : err(failed)
+        }),
+      isPatient,
+    )
     if (checked.isErr()) return FOUND_DAMAGE.test(report) ? this.#repair(idsIn(report), checked.error) : checked
     this.repository.memory.isDamaged = false
     return checked

@@ -2,15 +2,18 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {TarListing} from '../../programs/tar.js'
+import {exactly, TarListing} from '../../programs/tar.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {foreignFile, isBelow, restorableRoots} from '../places.js'
-import type {ResticRepository} from './repository.js'
+import type {Entry, ResticRepository} from './repository.js'
+
+/** Each link that is left alone is an argument of restic. */
+const MOST_KEPT = 2000
 
 /** Overwrites the files of a service with those of a snapshot: first `check`, then `read`, then `overwrite`. */
 export class FilesInPlace {
-  /** The types of the links, pipes and devices in the snapshot. */
-  readonly #special = new Map<string, string>()
+  /** The links, pipes and devices in the snapshot. */
+  readonly #special: Entry[] = []
   /** Where its symbolic links lead. */
   readonly #targets = new Map<string, string>()
 
@@ -22,18 +25,18 @@ export class FilesInPlace {
   /**
    * Fails if the snapshot has files outside of the folders of its service: whoever can write to the repository could have put them
    * there.
-   * @param paths the folders that the snapshot names
    */
-  async check(service: ServiceSettings, paths: readonly string[]): Promise<Result<void, Failure>> {
+  async check(service: ServiceSettings): Promise<Result<void, Failure>> {
     const roots = await restorableRoots(service, this.repository.programs)
     if (roots.isErr()) return err(roots.error)
     let outside: string | undefined
-    const listed = await this.repository.entries(this.id, ({path: name, type}) => {
+    const listed = await this.repository.entries(this.id, (entry) => {
+      const {path: name, type} = entry
       if (type !== 'dir' && !isBelow(name, roots.value)) outside ??= name
-      if (type !== 'dir' && type !== 'file') this.#special.set(name, type)
+      if (!['dir', 'file', 'socket'].includes(type)) this.#special.push(entry)
     })
     if (listed.isErr()) return listed
-    return outside === undefined ? this.#checkLinks(paths) : err(foreignFile(service, outside))
+    return outside === undefined ? this.#checkLinks(roots.value) : err(foreignFile(service, outside))
   }
 
   /** Fails if a file or folder was replaced by a symbolic link since the backup: restic would follow it, and write to another place. */
@@ -69,25 +72,24 @@ export class FilesInPlace {
   }
 
   /**
-   * Restores the files. Older versions of restic fail to replace links, pipes and devices, so those that have changed are removed
-   * first. The others stay: restic itself may need them, e.g. /etc/resolv.conf.
+   * Restores the files. Older versions of restic fail to replace links, pipes and devices, so these are removed first. Links that
+   * have not changed are left alone instead: restic itself may need them, e.g. /etc/resolv.conf.
    */
   async overwrite(options: readonly string[]): Promise<Result<void, Failure>> {
-    for (const [name, type] of this.#special)
-      if (!this.#isUnchanged(name, type)) await fs.promises.unlink(name).catch(() => {})
-    const {report, result} = await this.repository.reported(['restore', this.id, '--target', '/', ...options])
-    const kept = [...report.matchAll(/^ignoring error for (.*?): .*file exists$/gm)].filter(([, name = '']) => {
-      const type = this.#special.get(name)
-      return type !== undefined && this.#isUnchanged(name, type)
-    })
-    return new RegExp(`^Fatal: There were ${kept.length} errors`, 'm').test(report) ? ok() : result
+    const unchanged = this.#special.flatMap((entry) => (this.#isUnchanged(entry) ? entry.path : []))
+    const kept = new Set(unchanged.sort((a, b) => a.length - b.length).slice(0, MOST_KEPT))
+    // If one cannot be removed, restic says so.
+    for (const {path: name} of this.#special) if (!kept.has(name)) await fs.promises.unlink(name).catch(() => {})
+    const excludes = [...kept].map((name) => `--exclude=${exactly(name)}`)
+    return (await this.repository.run(['restore', this.id, '--target', '/', ...options, ...excludes])).map(
+      () => undefined,
+    )
   }
 
-  #isUnchanged(name: string, type: string): boolean {
+  #isUnchanged({gid = 0, path: name, uid = 0}: Entry): boolean {
     try {
       const now = fs.lstatSync(name)
-      if (type === 'symlink') return fs.readlinkSync(name) === this.#targets.get(name)
-      return type === 'fifo' ? now.isFIFO() : now.isBlockDevice() || now.isCharacterDevice() || now.isSocket()
+      return fs.readlinkSync(name) === this.#targets.get(name) && now.uid === uid && now.gid === gid
     } catch {
       return false
     }

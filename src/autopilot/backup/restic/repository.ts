@@ -32,10 +32,12 @@ export interface RepositoryMemory {
 }
 
 /** A line of `restic ls`. */
-interface Entry {
+export interface Entry {
   readonly path: string
   readonly type: string
   readonly size?: number
+  readonly uid?: number
+  readonly gid?: number
 }
 
 const MOST_PASSWORD_BYTES = 4096
@@ -56,7 +58,7 @@ const LITTLE_MEMORY = {GOGC: '20'}
 
 /** What restic says about data that is damaged or gone. */
 export const UNREADABLE =
-  /ciphertext verification failed|not found in (?:repository|index)|invalid (?:data|hash)|<data\/.*(?:not exist|no such file)/
+  /ciphertext verification failed|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file)/
 /** Commands that read a backup. After damage, they go on with other files, or print the stack of Go. */
 const RESTORING: ReadonlySet<string | undefined> = new Set(['dump', 'ls', 'restore'])
 
@@ -191,27 +193,6 @@ export class ResticRepository {
     if (program.isErr()) return err(program.error)
     const env = {...program.value.env, ...variables}
     return this.patiently(() => this.inTurn(() => this.programs.run({...program.value, env, patienceMs})))
-  }
-
-  /** Runs a command, and returns all of its error output with the result. */
-  async reported(
-    args: readonly string[],
-    isPatient = true,
-  ): Promise<{readonly result: Result<void, Failure>; readonly report: string}> {
-    const program = await this.program(args)
-    let report = ''
-    if (program.isErr()) return {result: err(program.error), report}
-    const run = async (): Promise<Result<void, Failure>> => {
-      const {ended, process: restic} = this.programs.start(program.value)
-      report = ''
-      restic.stdin.end()
-      restic.stdout.resume()
-      restic.stderr.on('data', (text: string) => (report += text))
-      const failed = failureOfProgram(program.value, await ended)
-      return failed === undefined ? ok() : err(failed)
-    }
-    const result = await this.patiently(() => this.inTurn(run), isPatient)
-    return {result, report}
   }
 
   /** Lets restic find out again what is in the repository. */

@@ -214,7 +214,7 @@ export class ResticStore extends ResticRepository implements FileStore {
     const {paths} = snapshot.value
     const archive = paths.find((file) => file === archiveOf(service))
     if (archive === undefined) {
-      if (target === undefined) return this.#restoreInPlace(service, backup, paths)
+      if (target === undefined) return this.#restoreInPlace(service, backup)
       const restored = await this.run(['restore', id, '--target', target, ...(await this.#sparse())])
       return restored.isOk() ? ok() : err(await this.#explained(id, restored.error))
     }
@@ -238,13 +238,9 @@ export class ResticStore extends ResticRepository implements FileStore {
   }
 
   /** Overwrites files with those of a snapshot of folders. */
-  async #restoreInPlace(
-    service: ServiceSettings,
-    backup: ServiceBackup,
-    paths: readonly string[],
-  ): Promise<Result<void, Failure>> {
+  async #restoreInPlace(service: ServiceSettings, backup: ServiceBackup): Promise<Result<void, Failure>> {
     const files = new FilesInPlace(this, backup.id)
-    const checked = await files.check(service, paths)
+    const checked = await files.check(service)
     if (checked.isErr()) return err(untouched(await this.#explained(backup.id, checked.error)))
     // restic would overwrite a file before it finds that its data is damaged.
     let read = await this.read(service, backup, (tar) => files.read(tar))

@@ -165,11 +165,15 @@ describe('copies', function () {
     const photo = fs.readFileSync(lab.at('photos/cat.jpg'))
     await lab.run('backup', 'run')
     lab.write('photos/cat.jpg', 'today')
-    execFileSync('sh', ['-c', 'ln -sf dog.jpg after; rm all; echo file >all; chmod 0 pipe'], {cwd: lab.at('photos')})
+    execFileSync('sh', ['-c', 'ln -sf dog.jpg after; rm all; echo file >all; chmod 0 pipe; chmod 750 ..'], {
+      cwd: lab.at('photos'),
+    })
     const best = () => fs.lstatSync(lab.at('photos/best')).ctimeMs
     const before = best()
     const {exitCode, result} = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
     expect([best(), fs.statSync(lab.at('photos/pipe')).mode & 0o600]).to.deep.equal([before, 0o600])
+    // The folder above is not a part of the service.
+    expect(fs.statSync(lab.home).mode & 0o777).to.equal(0o750)
     expect(['after', 'all'].map((name) => fs.readlinkSync(lab.at(`photos/${name}`)))).to.deep.equal([
       'cat.jpg',
       'cat.jpg',

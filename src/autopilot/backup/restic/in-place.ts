@@ -14,6 +14,8 @@ const MOST_KEPT = 2000
 export class FilesInPlace {
   /** The links, pipes and devices in the snapshot. */
   readonly #special: Entry[] = []
+  /** Its folders that do not belong to the service, such as those above its own. */
+  readonly #others: string[] = []
   /** Where its symbolic links lead. */
   readonly #targets = new Map<string, string>()
 
@@ -32,7 +34,9 @@ export class FilesInPlace {
     let outside: string | undefined
     const listed = await this.repository.entries(this.id, (entry) => {
       const {path: name, type} = entry
-      if (type !== 'dir' && !isBelow(name, roots.value)) outside ??= name
+      const isOutside = !isBelow(name, roots.value)
+      if (isOutside && type === 'dir') this.#others.push(name)
+      else if (isOutside) outside ??= name
       if (!['dir', 'file', 'socket'].includes(type)) this.#special.push(entry)
     })
     if (listed.isErr()) return listed
@@ -81,9 +85,11 @@ export class FilesInPlace {
     // If one cannot be removed, restic says so.
     for (const {path: name} of this.#special) if (!kept.has(name)) await fs.promises.unlink(name).catch(() => {})
     const excludes = [...kept].map((name) => `--exclude=${exactly(name)}`)
-    return (await this.repository.run(['restore', this.id, '--target', '/', ...options, ...excludes])).map(
-      () => undefined,
-    )
+    const before = this.#others.map((name) => ({name, stats: fs.statSync(name, {throwIfNoEntry: false})}))
+    const restored = await this.repository.run(['restore', this.id, '--target', '/', ...options, ...excludes])
+    // restic gives every folder on the way the owner and mode that the snapshot has for it.
+    for (const {name, stats} of before) if (stats !== undefined) putBack(name, stats)
+    return restored.map(() => undefined)
   }
 
   #isUnchanged({gid = 0, path: name, uid = 0}: Entry): boolean {
@@ -94,6 +100,13 @@ export class FilesInPlace {
       return false
     }
   }
+}
+
+function putBack(folder: string, {gid, mode, uid}: fs.Stats): void {
+  const now = fs.statSync(folder, {throwIfNoEntry: false})
+  if (now === undefined) return
+  if (now.uid !== uid || now.gid !== gid) fs.chownSync(folder, uid, gid)
+  if (now.mode !== mode) fs.chmodSync(folder, mode)
 }
 
 /** Replaces invalid characters in a file name by a single one, because programs print different numbers of them. */

@@ -184,6 +184,17 @@ describe('copies', function () {
     ])
   })
 
+  it('are not needed for hard links either, whatever has become of them', async () => {
+    lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    putQuickRepository(lab.at('main/restic'))
+    const shell = (script: string) => execFileSync('sh', ['-ec', script], {cwd: lab.at('photos'), encoding: 'utf8'})
+    shell('for name in a b c d; do echo $name >$name; done; ln a a2; ln b b2')
+    await lab.run('backup', 'run')
+    shell('echo today >a; rm b2; echo today >b2; ln -f c d')
+    expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).exitCode).to.equal(0)
+    expect(shell('cat a a2 b b2 c d; stat -c %h a').replaceAll('\n', ' ')).to.equal('a a b b c d 2 ')
+  })
+
   it('that somebody has forged do not reach through a link, whatever folders they name', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))

@@ -81,7 +81,7 @@ describe('backups of other hosts', () => {
       ;(await store.restore(service, backup, undefined))._unsafeUnwrap()
       expect(fs.readFileSync(at('data/it’s "here"'), 'utf8'), backend).to.equal('contents')
       const missing = {...service, paths: [at('data'), at('gone')]}
-      const failed = await store.make(missing, {run: RUN.replace('aaaa', 'bbbb'), accept: false})
+      const failed = await store.make(missing, {run: RUN.replace('host', 'next'), accept: false})
       expect(failed._unsafeUnwrapErr().message, backend).to.contain('gone')
     }
   })

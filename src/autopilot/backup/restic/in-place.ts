@@ -7,11 +7,13 @@ import type {ServiceSettings} from '../../settings/settings.js'
 import {foreignFile, isBelow, restorableRoots} from '../places.js'
 import type {Entry, ResticRepository} from './repository.js'
 
-/** Each link that is left alone is an argument of restic. */
-const MOST_KEPT = 2000
+/** The number of files that are named in one command of restic. */
+const MOST_NAMES = 2000
 
 /** Overwrites the files of a service with those of a snapshot: first `check`, then `read`, then `overwrite`. */
 export class FilesInPlace {
+  /** The regular files in the snapshot, apart from those whose names are not UTF-8, which cannot be looked up. */
+  readonly #files: string[] = []
   /** The links, pipes and devices in the snapshot. */
   readonly #special: Entry[] = []
   /** Its folders that do not belong to the service, such as those above its own. */
@@ -37,6 +39,7 @@ export class FilesInPlace {
       const isOutside = !isBelow(name, roots.value)
       if (isOutside && type === 'dir') this.#others.push(name)
       else if (isOutside) outside ??= name
+      if (type === 'file' && !name.includes('\uFFFD')) this.#files.push(name)
       if (!['dir', 'file', 'socket'].includes(type)) this.#special.push(entry)
     })
     if (listed.isErr()) return listed
@@ -81,24 +84,54 @@ export class FilesInPlace {
    */
   async overwrite(options: readonly string[]): Promise<Result<void, Failure>> {
     const unchanged = this.#special.flatMap((entry) => (this.#isUnchanged(entry) ? entry.path : []))
-    const kept = new Set(unchanged.sort((a, b) => a.length - b.length).slice(0, MOST_KEPT))
+    const kept = new Set(unchanged.sort((a, b) => a.length - b.length).slice(0, MOST_NAMES))
+    // What is written to a hard link would also change its other names.
+    const linked = this.#files.filter((name) => (statsOf(name)?.nlink ?? 0) > 1)
     // If one cannot be removed, restic says so.
-    for (const {path: name} of this.#special) if (!kept.has(name)) await fs.promises.unlink(name).catch(() => {})
+    for (const name of [...this.#special.map((entry) => entry.path), ...linked])
+      if (!kept.has(name)) await fs.promises.unlink(name).catch(() => {})
     const excludes = [...kept].map((name) => `--exclude=${exactly(name)}`)
     const before = this.#others.map((name) => ({name, stats: fs.statSync(name, {throwIfNoEntry: false})}))
-    const restored = await this.repository.run(['restore', this.id, '--target', '/', ...options, ...excludes])
+    const restore = ['restore', this.id, '--target', '/', ...options]
+    const first = await this.repository.run([...restore, ...excludes])
+    const restored = first.isErr() ? err(first.error) : await this.#complete(restore)
     // restic gives every folder on the way the owner and mode that the snapshot has for it.
     for (const {name, stats} of before) if (stats !== undefined) putBack(name, stats)
-    return restored.map(() => undefined)
+    return restored
+  }
+
+  /** Restores what is still missing: restic 0.14 deletes a file that is in the place of a hard link, and says nothing. */
+  async #complete(restore: readonly string[]): Promise<Result<void, Failure>> {
+    const missing = this.#files.filter((name) => statsOf(name) === undefined)
+    for (let at = 0; at < missing.length; at += MOST_NAMES) {
+      const includes = missing.slice(at, at + MOST_NAMES).map((name) => `--include=${exactly(name)}`)
+      const restored = await this.repository.run([...restore, ...includes])
+      if (restored.isErr()) return err(restored.error)
+    }
+
+    const lost = missing.find((name) => statsOf(name) === undefined)
+    return lost === undefined
+      ? ok()
+      : fail('task-failed', `restic has not restored ${lost}`, {hint: 'Restore to another folder with --to DIR'})
   }
 
   #isUnchanged({gid = 0, path: name, uid = 0}: Entry): boolean {
-    try {
-      const now = fs.lstatSync(name)
-      return fs.readlinkSync(name) === this.#targets.get(name) && now.uid === uid && now.gid === gid
-    } catch {
-      return false
-    }
+    const now = statsOf(name)
+    return (
+      now?.isSymbolicLink() === true &&
+      now.uid === uid &&
+      now.gid === gid &&
+      fs.readlinkSync(name) === this.#targets.get(name)
+    )
+  }
+}
+
+/** Returns undefined also if a folder on the way is a file now, or may not be read. */
+function statsOf(name: string): fs.Stats | undefined {
+  try {
+    return fs.lstatSync(name)
+  } catch {
+    return undefined
   }
 }
 

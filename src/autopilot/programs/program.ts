@@ -143,7 +143,7 @@ export class Programs {
     await Promise.allSettled(this.#last)
   }
 
-  start({args, cause: telling, command, env, host, patienceMs}: Program): Running {
+  start({args, cause: pattern, command, env, host, patienceMs}: Program): Running {
     const {isLimited, limitMs, signal} = this
     const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
     // Not for SSH: it may have started a master connection, which other programs share.
@@ -171,7 +171,7 @@ export class Programs {
     let stderr = ''
     let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      cause ??= telling && trimmedLines(stderr + text).find((line) => telling.test(line))
+      cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
       stderr = (stderr + text).slice(-MOST_STDERR)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.

@@ -88,7 +88,7 @@ export async function withInnerParts(
   )
   const isDaily = (file: string): boolean => former.includes(file) && ![...unwritten, ...before].includes(file)
   // A dump may have another name since pre was changed.
-  // It stays missing, unless its successors are in another folder, e.g. that of the next month.
+  // A dump that was not written stays missing, unless newer ones are in another folder, e.g. that of the next month.
   const hasMoved = (file: string): boolean =>
     path.basename(file).includes('*') && [...dumps.values()].some((part) => path.basename(part) === path.basename(file))
   const wanted = [...new Set([...last, ...unwritten.filter((file) => !hasMoved(file))])].filter(

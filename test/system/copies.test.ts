@@ -126,7 +126,8 @@ describe('copies', function () {
   })
 
   const DAMAGES = {
-    'many files are damaged': (pack: string) => fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 1000, 700_000)),
+    'many files are damaged': (pack: string) => fs.writeFileSync(pack, fs.readFileSync(pack).fill(1, 1000, 700_000)),
+    'nothing but zeros are left': (pack: string) => fs.writeFileSync(pack, fs.readFileSync(pack).fill(0)),
     'a file with data is gone': (pack: string) => fs.rmSync(pack),
     'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
   }
@@ -149,8 +150,32 @@ describe('copies', function () {
       fs.renameSync(lab.at('damaged'), lab.at('main'))
       lab.write('photos/cat.jpg', 'today')
       const inPlace = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
-      expect([inPlace.exitCode, lab.difference(lab.at('out'))], inPlace.stderr).to.deep.equal([0, ''])
+      expect([inPlace.exitCode, lab.difference(lab.at('out'))], JSON.stringify(inPlace)).to.deep.equal([0, ''])
     })
+
+  it('are used whatever words restic has for a backup that it cannot read, unless the target is at fault', async () => {
+    lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    putQuickRepository(lab.at('main/restic'))
+    await lab.run('backup', 'run')
+    const restic = execFileSync('sh', ['-c', 'command -v restic'], {encoding: 'utf8'}).trim()
+    fs.mkdirSync(lab.at('bin'))
+    const restore = (words: string, ...argv: string[]) => {
+      const script = `#!/bin/sh\ncase "$RESTIC_REPOSITORY $* " in */main/*' dump '* | */main/*' restore '*) echo '${words}' >&2; exit 1; esac\nexec ${restic} "$@"`
+      fs.writeFileSync(lab.at('bin/restic'), script, {mode: 0o700})
+      const env = {HOME: lab.home, PATH: `${lab.at('bin')}:${process.env['PATH']}`}
+      return runCommand(['autopilot', 'backup', 'restore', 'photos', '--yes', ...argv], {configDir: lab.home, env})
+    }
+
+    for (const argv of [['--to', 'all'], ['--path', 'cat.jpg'], ['--in-place']]) {
+      const {exitCode, stderr} = await restore('something new', ...argv)
+      expect([exitCode, stderr.includes('something new; using the copy in usb')], stderr).to.deep.equal([0, true])
+    }
+
+    expect(lab.difference(lab.at('all'))).to.equal('')
+    const full = await restore(`write ${lab.at('full/cat.jpg')}: no space left on device`, '--to', 'full')
+    expect([full.exitCode, full.stderr.includes('usb')], full.stderr).to.deep.equal([7, false])
+    expect((await lab.run('status', 'photos')).result.backup).to.equal('ok')
+  })
 
   it('are not needed for links and odd attributes, which restic restores in place', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})

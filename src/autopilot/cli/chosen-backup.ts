@@ -52,7 +52,7 @@ export async function chosenBackup(
 }
 
 /**
- * Uses a backup, and if that turns out to be damaged, its copies, one after the other. An older backup is never taken instead
+ * Uses a backup, and if that turns out to be damaged or cannot be read, its copies, one after the other. An older backup is never taken instead
  * without a new command.
  */
 export async function withCopies<T>(
@@ -63,12 +63,14 @@ export async function withCopies<T>(
 ): Promise<Result<T, Failure>> {
   let [last, used] = [backup, await use(backup)]
   const damage = (): Failure | undefined =>
-    used.isErr() && used.error.kind === 'check-failed' ? used.error : undefined
-  if (damage() === undefined || (flags.from ?? flags.backup) !== undefined) return used
+    used.isErr() && (used.error.kind === 'check-failed' || used.error.details?.['isUnread'] === true)
+      ? used.error
+      : undefined
+  if (damage() === undefined || autopilot.signal.aborted || (flags.from ?? flags.backup) !== undefined) return used
   for await (const copy of autopilot.part(CopyChoice).copiesOf(service, backup)) {
     await command.warning(`${last.place ?? last.id}: ${damage()?.message}; using the copy in ${copy.place}`)
     ;[last, used] = [copy, await use(copy)]
-    if (damage() === undefined) break
+    if (damage() === undefined || autopilot.signal.aborted) break
   }
 
   return used

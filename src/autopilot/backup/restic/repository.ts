@@ -58,7 +58,7 @@ const LITTLE_MEMORY = {GOGC: '20'}
 
 /** What restic says about data that is damaged or gone. */
 export const UNREADABLE =
-  /ciphertext verification failed|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file)/
+  /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file)/
 /** Commands that read a backup. After damage, they go on with other files, or print the stack of Go. */
 const RESTORING: ReadonlySet<string | undefined> = new Set(['dump', 'ls', 'restore'])
 

@@ -3,7 +3,7 @@ import {pipeline} from 'node:stream/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {addressOf, failureOfProgram} from '../../programs/program.js'
+import {addressOf, failureOfProgram, type Ended} from '../../programs/program.js'
 import {unpackingProgram} from '../../programs/tar.js'
 import {filesOf} from '../../services/list.js'
 import {UNFINISHED_MS, type ServiceBackup} from '../../settings/run.js'
@@ -183,19 +183,22 @@ export class ResticStore extends ResticRepository implements FileStore {
     if (problem !== undefined && !stdout.readableEnded) restic.process.kill()
     const ended = await restic.ended
     // If restic has ended early, its own message says more.
-    const hasFailed = Boolean(ended.code) || ended.cause !== undefined
-    const failed = (hasFailed ? undefined : problem) ?? failureOfProgram(dump.value, ended) ?? problem
+    const failed = (hasFailedItself(ended) ? undefined : problem) ?? failureOfProgram(dump.value, ended) ?? problem
     return failed === undefined ? ok(undefined) : err(await this.#explained(id, failed))
   }
 
   /**
-   * Returns why a backup could not be read, as `check-failed` if it is damaged. The next look or backup repairs the repository: now
-   * that would take long, and take files away that a second attempt could still use.
+   * Returns why a backup could not be read, as `check-failed` if it is known to be damaged. The next look or backup repairs the
+   * repository: now that would take long, and take files away that a second attempt could still use.
+   * @param target the folder that was written to, which may be at fault instead
    */
-  async #explained(id: string, failed: Failure): Promise<Failure> {
-    if (!UNREADABLE.test(failed.message)) return failed
+  async #explained(id: string, failed: Failure, target?: string): Promise<Failure> {
+    if (!['task-failed', 'unreachable'].includes(failed.kind)) return failed
+    // restic has many words for damage, and others in each version. A copy helps whatever they are.
+    const unread = {...failed, details: {...failed.details, isUnread: true}}
+    if (!UNREADABLE.test(failed.message)) return target && failed.message.includes(`${target}/`) ? failed : unread
     // If its disk was removed, nothing is known about the backup.
-    if ((await this.run(['cat', '--no-lock', 'config'])).isErr()) return failed
+    if ((await this.run(['cat', '--no-lock', 'config'])).isErr()) return unread
     this.memory.isDamaged = true
     this.#checks.damage?.addLacking(id)
     return failure('check-failed', `the backup is damaged: ${failed.message}`)
@@ -216,7 +219,7 @@ export class ResticStore extends ResticRepository implements FileStore {
     if (archive === undefined) {
       if (target === undefined) return this.#restoreInPlace(service, backup)
       const restored = await this.run(['restore', id, '--target', target, ...(await this.#sparse())])
-      return restored.isOk() ? ok() : err(await this.#explained(id, restored.error))
+      return restored.isOk() ? ok() : err(await this.#explained(id, restored.error, target))
     }
 
     const dump = await this.program(['dump', id, archive])
@@ -233,8 +236,10 @@ export class ResticStore extends ResticRepository implements FileStore {
     const [restic, tar] = [this.programs.start(dump.value), this.programs.start(unpack)]
     tar.process.stdout.resume()
     await pipeline(restic.process.stdout, tar.process.stdin).catch(() => {})
-    const failed = failureOfProgram(dump.value, await restic.ended) ?? failureOfProgram(unpack, await tar.ended)
-    return failed === undefined ? ok(undefined) : err(target === undefined ? failed : await this.#explained(id, failed))
+    const [dumped, unpacked] = [await restic.ended, await tar.ended]
+    const failed = failureOfProgram(dump.value, dumped) ?? failureOfProgram(unpack, unpacked)
+    const isUnread = target !== undefined && hasFailedItself(dumped)
+    return failed === undefined ? ok(undefined) : err(isUnread ? await this.#explained(id, failed) : failed)
   }
 
   /** Overwrites files with those of a snapshot of folders. */
@@ -283,6 +288,11 @@ export class ResticStore extends ResticRepository implements FileStore {
   whole(id: string): Promise<Result<void, Failure>> {
     return this.#checks.whole(id)
   }
+}
+
+/** False if restic has succeeded, or was ended because nobody reads its output any more. */
+function hasFailedItself({cause, code, isStuck}: Ended): boolean {
+  return Boolean(code) || cause !== undefined || isStuck === true
 }
 
 /** Marks a failure of a restore in place that has not changed anything. */

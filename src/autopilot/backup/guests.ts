@@ -38,12 +38,16 @@ export class GuestBackups extends Service implements BackupStore {
   private readonly tasks = this.pve.service(TaskService)
   private all: ReturnType<BackupInventoryService['list']> | undefined
 
-  /** @param isCopy ignore the storage that a service has for its backups */
+  /**
+   * @param isCopy ignore the storage that a service has for its backups
+   * @param copies the settings of further places on storages, whose backups do not belong to this store
+   */
   constructor(
     pve: Pve,
     private readonly settings: BackupSettings,
     private readonly waitOptions: () => WaitOptions,
     private readonly isCopy = false,
+    private readonly copies: readonly BackupSettings[] = [],
   ) {
     super(pve)
   }
@@ -111,7 +115,7 @@ export class GuestBackups extends Service implements BackupStore {
 
   async others(service: ServiceSettings): Promise<Result<OtherBackup[], Failure>> {
     const guest = await this.guest(service)
-    // For a deleted guest, `list` returns the backups on all storages.
+    // For a deleted guest, `list` returns the backups on other storages, too.
     if (guest.isErr()) return guest.error.kind === 'not-found' ? ok([]) : err(guest.error)
     const used = await this.storageOf(service, guest.value)
     if (used.isErr()) return err(used.error)
@@ -222,8 +226,8 @@ export class GuestBackups extends Service implements BackupStore {
   }
 
   /**
-   * Lists the backups of a guest on its storage; if the guest was deleted, all backups on all storages, or on that of its copies. Fails if a storage cannot
-   * be listed, because its backups would otherwise seem to be missing.
+   * Lists the backups of a guest on its storage. That of a deleted guest may have depended on its node, so all are read but those of
+   * its copies. Fails if a storage cannot be listed, because its backups would otherwise seem to be missing.
    */
   private async volumes(service: ServiceSettings): Promise<Result<readonly Backup[], Failure>> {
     const guest = await this.guest(service)
@@ -239,12 +243,23 @@ export class GuestBackups extends Service implements BackupStore {
       storage.value === undefined ? {} : {storages: [storage.value]},
       guest.isOk() ? [guest.value] : undefined,
     )
+    const others = isGone ? await this.storagesOfCopies(service) : []
+    const isOwn = (one: {readonly storage: string}): boolean => !others.includes(one.storage)
     return listed.andThen(({backups, unseen}) => {
-      const [hidden] = unseen
+      const hidden = unseen.find((one) => isOwn(one))
       return hidden === undefined
-        ? ok(backups)
+        ? ok(backups.filter((one) => isOwn(one)))
         : fail('unreachable', `cannot list storage ${hidden.storage} on ${hidden.node}: ${hidden.reason}`)
     })
+  }
+
+  /** A storage with copies of other services may have the backups of this one. */
+  private async storagesOfCopies(service: ServiceSettings): Promise<string[]> {
+    const of = async (place: BackupSettings): Promise<string> =>
+      (await backupStorage(this.pve, place, undefined)).unwrapOr('')
+    if (this.copies.length === 0) return []
+    const own = service.storage ?? (await of(this.settings))
+    return (await Promise.all(this.copies.map((place) => of(place)))).filter((storage) => storage !== own)
   }
 
   private async storageOf({storage}: ServiceSettings, guest: Guest): Promise<Result<string, Failure>> {

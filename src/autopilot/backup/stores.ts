@@ -89,9 +89,12 @@ export class BackupStores {
   }
 
   private async guests(backup: BackupSettings, isCopy = false): Promise<Result<BackupStore, Failure>> {
-    const {installation} = this.autopilot
+    const {installation, settings} = this.autopilot
+    const copies = isCopy
+      ? []
+      : settings.copies.flatMap((one) => (storageKey(one.backup) === undefined ? [] : one.backup))
     return (await this.autopilot.cluster()).map(
-      (pve) => new GuestBackups(pve, backup, () => installation.waitOptions(GUEST_TIMEOUT_MS), isCopy),
+      (pve) => new GuestBackups(pve, backup, () => installation.waitOptions(GUEST_TIMEOUT_MS), isCopy, copies),
     )
   }
 

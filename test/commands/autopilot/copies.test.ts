@@ -16,6 +16,9 @@ describe('copies in other places', () => {
   let day: number
   beforeEach(async () => {
     cluster = await startCluster()
+    // As on a real cluster, a copy is younger than its backup.
+    cluster.meddle = ({method, path: to}) =>
+      void (method === 'POST' && to.endsWith('/vzdump') && cluster.simulator.advance(2))
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-copies-'))
     day = 0
     fs.mkdirSync(at('photos'))
@@ -235,6 +238,12 @@ describe('copies in other places', () => {
       const left = async () =>
         (await run('status', '--lost', 'local')).result.find(({service}: {service: string}) => service === 'dns')
       expect(await left()).to.include({place: 'second', state: 'ok'})
+      expect((await run('status', '--lost', 'nas')).result).to.have.nested.property('0.place', 'backup')
+      const listed: {id: string; place?: string}[] = (await run('backup', 'list', 'dns')).result
+      expect(listed.map(({id, place}) => [id.split(':')[0], place])).to.deep.equal([
+        ['local', undefined],
+        ['nas', 'second'],
+      ])
       const volumes = cluster.simulator.world.store.of('volumes')
       for (const one of [...volumes.values()]) if (one.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(one))
       expect(await left()).to.include({state: 'problem'})

@@ -31,7 +31,8 @@ export default class AutopilotBackupList extends AutopilotCommand {
       {parallel: 4},
     )
     const copies = await fanOut(
-      copyTargets({...(await this.autopilotFile()), services}),
+      // What is not backed up any more still has its copies.
+      copyTargets({...autopilot.settings, services: services.map((one) => ({...one, backup: true}))}),
       ({name}) => name,
       (target) => autopilot.part(CopyChoice).list(target),
       {parallel: 4},

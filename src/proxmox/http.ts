@@ -2,6 +2,7 @@ import https from 'node:https'
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 
+import {afterWaiting} from '../domain/time/time-limit.js'
 import type {Problem} from './request-error.js'
 import {addressOf, DialError, dial, fingerprintOf, type EndpointTrust} from './tls.js'
 
@@ -149,7 +150,7 @@ export class HttpEndpoint {
       const wasSent = (): boolean => socket !== undefined && socket.bytesWritten > writtenBefore
 
       const finish = (act: () => void): void => {
-        clearTimeout(timer)
+        cancel()
         for (const signal of signals) signal?.removeEventListener('abort', onAbort)
         act()
       }
@@ -196,7 +197,7 @@ export class HttpEndpoint {
               }),
         },
       })
-      const timer = setTimeout(onTimeout, this.#limits.timeoutMs + this.#limits.connectTimeoutMs)
+      const cancel = afterWaiting(this.#limits.timeoutMs + this.#limits.connectTimeoutMs, onTimeout)
       call.on('socket', (assigned) => {
         socket = assigned as TLSSocket
         writtenBefore = socket.bytesWritten

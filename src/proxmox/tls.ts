@@ -1,5 +1,6 @@
 import tls from 'node:tls'
 
+import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
 
 /**
@@ -74,7 +75,7 @@ export function dial(
   const settle = (error: DialError | undefined): void => {
     if (settled) return
     settled = true
-    clearTimeout(timer)
+    cancel()
     socket.off('error', onError)
     socket.off('close', onClose)
     socket.off('secureConnect', onSecure)
@@ -92,10 +93,10 @@ export function dial(
   const onClose = (): void => settle(new DialError({kind: 'not-connected', reason: 'closed'}))
   const onSecure = (): void => settle(checkPin(socket, trust))
   const onTimeout = (): void => settle(new DialError({kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'}))
-  let timer = setTimeout(onTimeout, timeoutMs)
+  let cancel = afterWaiting(timeoutMs, onTimeout)
   socket.once('connect', () => {
-    clearTimeout(timer)
-    if (!settled) timer = setTimeout(onTimeout, timeoutMs * BUSY_FACTOR)
+    cancel()
+    if (!settled) cancel = afterWaiting(timeoutMs * BUSY_FACTOR, onTimeout)
   })
   socket.setNoDelay(true)
   socket.on('error', onError)

@@ -1,6 +1,21 @@
 /** Maximum delay of a timer in Node. */
 const MOST_MS = 2 ** 31 - 1
 
+/** The number of parts in which `afterWaiting` counts. */
+const PARTS = 8
+
+/**
+ * Calls `late` when this process has waited for some time. While it is stopped or its computer sleeps, it cannot take an answer,
+ * so however long that lasts, it counts only as a part of the time.
+ * @returns a function that cancels the call
+ */
+export function afterWaiting(timeoutMs: number, late: () => void): () => void {
+  let left = PARTS
+  const count = (): void => (--left > 0 ? void timer.refresh() : late())
+  const timer = setTimeout(count, Math.min(timeoutMs / PARTS, MOST_MS))
+  return () => clearTimeout(timer)
+}
+
 /**
  * Runs a function with a time limit. Its signal is aborted at the end of that time, or when `other` is aborted.
  * Do not use `AbortSignal.any` with `AbortSignal.timeout` instead: in Node 20, the garbage collector deletes the timer.

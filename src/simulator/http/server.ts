@@ -103,6 +103,11 @@ export class NodeServer {
       },
     )
     this.secure.on('upgrade', (request, socket, head) => void this.serveUpgrade(request, socket, head))
+    // If this process was held up, a request may have arrived in time, and not be read yet.
+    this.secure.on('timeout', (socket: net.Socket) => {
+      const {bytesRead} = socket
+      setImmediate(() => socket.bytesRead === bytesRead && socket.destroy())
+    })
     // serve() limits the number of headers, so that the refusal has Proxmox VE's message
     this.secure.maxHeadersCount = 0
     this.plain = http.createServer(limits, (request, response) => redirect(request, response))

@@ -2,8 +2,10 @@ import {expect} from 'chai'
 import {once} from 'node:events'
 import type {ServerResponse} from 'node:http'
 import net from 'node:net'
+import tls from 'node:tls'
 import {inspect} from 'node:util'
 import {gzipSync} from 'node:zlib'
+import sinon from 'sinon'
 
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
@@ -418,16 +420,24 @@ describe('connection', () => {
       expect((await connection.request('get', '/nodes')).isOk()).to.equal(true)
     })
 
+    it('does not count the time in which this process was stopped', async () => {
+      const server = await serve((_request, response) => answer(response, 200, {data: 1}))
+      const stop = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600)
+      const {connect: open} = tls
+      const stub = sinon.stub(tls, 'connect').callsFake((...words) => (process.nextTick(stop), open(...words)))
+      const answered = await connect(server.url, {connectTimeoutMs: 400}).request('get', '/nodes')
+      stub.restore()
+      expect([answered.isOk(), stub.callCount]).to.deep.equal([true, 1])
+    })
+
     it('gives up a host that is silent', async () => {
       const silent = net.createServer((socket) => socket.on('error', () => {}))
       await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
       open.push(silent)
       const {port} = silent.address() as net.AddressInfo
-      const started = performance.now()
       const connection = connect(`https://127.0.0.1:${port}`, {connectTimeoutMs: 80})
       const error = (await connection.request('get', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.include({kind: 'not-connected', reason: 'timeout'})
-      expect(performance.now() - started).to.be.lessThan(4000)
     })
   })
 

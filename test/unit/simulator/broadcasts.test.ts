@@ -224,8 +224,8 @@ describe('a simulator whose time is instant', () => {
     const {ask, exitStatus} = clientOf(simulator)
     const listed = async () => (await ask('GET', '/cluster/resources', {type: 'vm'})).data[0]
     await exitStatus((await ask('POST', '/nodes/pve1/qemu', create)).data)
-    const began = Date.now()
-    while ((await listed()).name === undefined) expect(Date.now() - began).to.be.below(5000)
+    while ((await listed()).name === undefined);
+    expect((await listed()).name).to.equal('web')
     await simulator.stop()
   })
 

@@ -21,6 +21,19 @@ const START = Date.UTC(2027, 0, 6, 12)
 /** Topics that type each command many times, each time without another request or its answer. */
 const REFUSALS = ['denied', 'refused']
 
+/** Shows only the first difference and its command, because mocha cuts long texts off before it compares them. */
+function expectSame(text: string, expected: string): void {
+  if (text === expected) return
+  let at = 0
+  while (text[at] === expected[at]) at++
+  const command = text
+    .slice(0, at)
+    .match(/^[$?] .*/gm)
+    ?.at(-1)
+  const part = (whole: string): string => whole.slice(Math.max(0, at - 80), at + 400)
+  expect(part(text), command).to.equal(part(expected))
+}
+
 /** Defines a test for each scene of some topics. Refusals take as long as a quarter of all others. */
 export function playTranscripts(topics: 'refusals' | 'others'): void {
   const names = fs
@@ -49,7 +62,7 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
         it(scene.title, async () => {
           const text = await playScene(cluster, scene)
           played.push({...scene, text})
-          if (!process.env['RECORD']) expect(text).to.equal(scene.text)
+          if (!process.env['RECORD']) expectSame(text, scene.text)
         })
       }
 

@@ -289,7 +289,9 @@ function forScripts(key: string, value: unknown): unknown {
 
 /** Without what differs from run to run. */
 export function steady(text: string): string {
+  // UUIDs come first, because a part of one may look like a date.
   return text
+    .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/[▁▂▃▄▅▆▇█]+/g, '▁▂▃')
     .replaceAll(/(UPID:\w+:)\w+:\w+:\w+:/g, '$1…:')
     .replaceAll(/(PVE:\w+@\w+:)[^"]+/g, '$1…')
@@ -307,7 +309,6 @@ export function steady(text: string): string {
     .replaceAll(/([\dA-F]{2}:){31}[\dA-F]{2}/g, 'FINGERPRINT')
     .replaceAll(/"(daysLeft|haState)":("\w+"|\d+)/g, '"$1":0')
     .replaceAll(/BC:24:11(:[\dA-F]{2}){3}/gi, 'MAC')
-    .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/\b(?:\d+m )?\d+(?:\.\d+)? ?(m?s)\b/g, '0$1')
     .replaceAll(/^(Net (?:in|out) ) .*$/gm, '$1 0')
     .replaceAll(/(?<=\S) {2,}/g, '  ')

@@ -16,6 +16,8 @@ import {dice} from '../helpers/random-clusters.js'
 import {runCommand} from '../helpers/run-command.js'
 import {S3Server} from '../helpers/s3-server.js'
 
+const isNewRestic = (): boolean => !/ 0\.1[0-6]\./.test(execFileSync('restic', ['version'], {encoding: 'utf8'}))
+
 describe('copies', function () {
   this.timeout(120_000)
   let certificate: TestCertificate
@@ -213,26 +215,51 @@ describe('copies', function () {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
     const shell = (script: string) => execFileSync('sh', ['-ec', script], {cwd: lab.at('photos'), encoding: 'utf8'})
-    shell('for name in a b c d; do echo $name >$name; done; ln a a2; ln b b2')
+    shell('for name in a b c d; do echo $name >$name; done; ln a a2; ln b b2; ln cat.jpg ../seed')
+    // Names in Latin-1.
+    const [odd, other] = ["$(printf 'caf\\351')", "$(printf 'caf\\350')"]
+    shell(`mkdir ${odd}; echo x >${odd}/x; ln ${odd}/x ${odd}/y; ln -s ${odd} now`)
     await lab.run('backup', 'run')
-    shell('echo today >a; rm b2; echo today >b2; ln -f c d')
+    shell(`echo today >a; rm b2; echo today >b2; ln -f c d`)
+    if (isNewRestic()) shell(`ln -sfn ${other} now`)
     expect((await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')).exitCode).to.equal(0)
-    expect(shell('cat a a2 b b2 c d; stat -c %h a').replaceAll('\n', ' ')).to.equal('a a b b c d 2 ')
+    const found = shell('cat a a2 b b2 c d now/x now/y; stat -c %h a cat.jpg')
+    expect(found.replaceAll('\n', ' ')).to.equal('a a b b c d x x 2 2 ')
   })
 
-  it('that somebody has forged do not reach through a link, whatever folders they name', async () => {
+  it('do not take the place of a link above the service', async () => {
     lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
     putQuickRepository(lab.at('main/restic'))
+    execFileSync('sh', ['-ec', 'mkdir disk; mv photos disk; ln -s disk srv'], {cwd: lab.home})
+    const file = fs.readFileSync(lab.at('homelab-autopilot.yaml'), 'utf8')
+    lab.write('homelab-autopilot.yaml', file.replace(lab.at('photos'), lab.at('srv/photos')))
     await lab.run('backup', 'run')
-    const script = `mkdir -p outside "forged$HOME/photos/link"; echo precious >outside/file; ln -s ../outside photos/link; cd forged
-      mkfifo ".$HOME/photos/link/file"; restic backup -q --tag homelab,service=photos,run=forged "\${HOME#/}/photos"; rm -r ./*`
-    const login = {RESTIC_REPOSITORY: lab.at('main/restic'), RESTIC_PASSWORD_FILE: lab.at('cloud.password')}
-    execFileSync('sh', ['-ec', script], {cwd: lab.home, env: {...process.env, ...login, HOME: lab.home}})
-    const {id} = (await lab.run('backup', 'list')).result.find(({run}: {run: string}) => run === 'forged')
-    const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--in-place', '--yes')
-    expect(result.error.message).to.contain('was not a symbolic link')
-    expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
+    lab.write('srv/photos/cat.jpg', 'today')
+    const {exitCode} = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
+    expect([exitCode, fs.readlinkSync(lab.at('srv')), fs.statSync(lab.at('disk/photos/cat.jpg')).size]).to.deep.equal(
+      isNewRestic() ? [8, 'disk', 5] : [0, 'disk', 400_000],
+    )
   })
+
+  const FORGERIES = {
+    'a link': ['photos/link', 'photos', 'was not a symbolic link'],
+    'an empty folder': ['outside/file', '', 'is outside of the folders of photos'],
+  }
+  for (const [what, [folder, root, message]] of Object.entries(FORGERIES))
+    it(`that somebody has forged do not reach other files through ${what}`, async () => {
+      lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+      putQuickRepository(lab.at('main/restic'))
+      await lab.run('backup', 'run')
+      const script = `mkdir -p outside "forged$HOME/${folder}"; echo precious >outside/file; ln -s ../outside photos/link; cd forged
+        [ ! -d ".$HOME/photos" ] || mkfifo ".$HOME/photos/link/file"
+        restic backup -q --tag homelab,service=photos,run=forged "\${HOME#/}/${root}"; rm -r ./*`
+      const login = {RESTIC_REPOSITORY: lab.at('main/restic'), RESTIC_PASSWORD_FILE: lab.at('cloud.password')}
+      execFileSync('sh', ['-ec', script], {cwd: lab.home, env: {...process.env, ...login, HOME: lab.home}})
+      const {id} = (await lab.run('backup', 'list')).result.find(({run}: {run: string}) => run === 'forged')
+      const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--in-place', '--yes')
+      expect(result.error.message).to.contain(message)
+      expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
+    })
 
   it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {
     lab.configure([], {backend: 'restic'})

@@ -40,14 +40,14 @@ export class GuestBackups extends Service implements BackupStore {
 
   /**
    * @param isCopy ignore the storage that a service has for its backups
-   * @param copies the settings of further places on storages, whose backups do not belong to this store
+   * @param copiesOf returns the storages that have only copies of a service
    */
   constructor(
     pve: Pve,
     private readonly settings: BackupSettings,
     private readonly waitOptions: () => WaitOptions,
     private readonly isCopy = false,
-    private readonly copies: readonly BackupSettings[] = [],
+    private readonly copiesOf: (service: ServiceSettings) => readonly string[] = () => [],
   ) {
     super(pve)
   }
@@ -226,7 +226,7 @@ export class GuestBackups extends Service implements BackupStore {
   }
 
   /**
-   * Lists the backups of a guest on its storage. That of a deleted guest may have depended on its node, so all are read but those of
+   * Lists the backups of a guest on its storage. That of a deleted guest may have depended on its node, so all count but those of
    * its copies. Fails if a storage cannot be listed, because its backups would otherwise seem to be missing.
    */
   private async volumes(service: ServiceSettings): Promise<Result<readonly Backup[], Failure>> {
@@ -243,7 +243,7 @@ export class GuestBackups extends Service implements BackupStore {
       storage.value === undefined ? {} : {storages: [storage.value]},
       guest.isOk() ? [guest.value] : undefined,
     )
-    const others = isGone ? await this.storagesOfCopies(service) : []
+    const others = storage.value === undefined ? this.copiesOf(service) : []
     const isOwn = (one: {readonly storage: string}): boolean => !others.includes(one.storage)
     return listed.andThen(({backups, unseen}) => {
       const hidden = unseen.find((one) => isOwn(one))
@@ -251,15 +251,6 @@ export class GuestBackups extends Service implements BackupStore {
         ? ok(backups.filter((one) => isOwn(one)))
         : fail('unreachable', `cannot list storage ${hidden.storage} on ${hidden.node}: ${hidden.reason}`)
     })
-  }
-
-  /** A storage with copies of other services may have the backups of this one. */
-  private async storagesOfCopies(service: ServiceSettings): Promise<string[]> {
-    const of = async (place: BackupSettings): Promise<string> =>
-      (await backupStorage(this.pve, place, undefined)).unwrapOr('')
-    if (this.copies.length === 0) return []
-    const own = service.storage ?? (await of(this.settings))
-    return (await Promise.all(this.copies.map((place) => of(place)))).filter((storage) => storage !== own)
   }
 
   private async storageOf({storage}: ServiceSettings, guest: Guest): Promise<Result<string, Failure>> {

@@ -1,6 +1,7 @@
 import {createHash, randomUUID} from 'node:crypto'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {storageKey, type CopyTarget} from '../settings/copy.js'
@@ -89,13 +90,18 @@ export class BackupStores {
   }
 
   private async guests(backup: BackupSettings, isCopy = false): Promise<Result<BackupStore, Failure>> {
-    const {installation, settings} = this.autopilot
-    const copies = isCopy
-      ? []
-      : settings.copies.flatMap((one) => (storageKey(one.backup) === undefined ? [] : one.backup))
+    const waitOptions = () => this.autopilot.installation.waitOptions(GUEST_TIMEOUT_MS)
     return (await this.autopilot.cluster()).map(
-      (pve) => new GuestBackups(pve, backup, () => installation.waitOptions(GUEST_TIMEOUT_MS), isCopy, copies),
+      (pve) => new GuestBackups(pve, backup, waitOptions, isCopy, (service) => this.storagesOfCopies(service)),
     )
+  }
+
+  /** Goes by what is recorded, not by the settings: a place of copies may have been the storage of the backups before. */
+  private storagesOfCopies({name}: ServiceSettings): string[] {
+    const {settings, state} = this.autopilot
+    const storages = (of: string): string[] => state.backups(of).flatMap(({id}) => parseBackupVolume(id)?.storage ?? [])
+    const own = storages(name)
+    return settings.copies.flatMap((place) => storages(`${name}@${place.name}`)).filter((one) => !own.includes(one))
   }
 
   /** The command that accepts another folder or repository in the place of a known one, and whether it is running. */

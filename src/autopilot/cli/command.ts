@@ -229,9 +229,16 @@ export abstract class AutopilotCommand extends BaseCommand {
     return names.length === 0 ? services.filter(({backup}) => backup) : this.named(services, names)
   }
 
-  /** Returns the copies of services in a place, or in all. Fails if there can be none, as nothing would be done without a word. */
-  protected async copies(names: readonly string[], place: string | undefined): Promise<readonly CopyTarget[]> {
-    const services = await this.services(names)
+  /**
+   * Returns the copies of services in a place, or in all. Fails if there can be none, as nothing would be done without a word.
+   * @param isRead true if no copies are made, so that those of deleted guests count as well
+   */
+  protected async copies(
+    names: readonly string[],
+    place: string | undefined,
+    isRead = false,
+  ): Promise<readonly CopyTarget[]> {
+    const services = (await this.services(names)).map((one) => (isRead && one.isGone ? {...one, backup: true} : one))
     const settings = await this.autopilotFile()
     const copies = place === undefined ? settings.copies : await this.named(settings.copies, [place], 'place')
     const targets = copyTargets({copies, services})

@@ -244,9 +244,19 @@ describe('copies in other places', () => {
         ['local', undefined],
         ['nas', 'second'],
       ])
+      expect((await run('backup', 'verify', 'dns', '--from', 'second')).exitCode).to.equal(0)
       const volumes = cluster.simulator.world.store.of('volumes')
       for (const one of [...volumes.values()]) if (one.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(one))
       expect(await left()).to.include({state: 'problem'})
+    })
+
+    it('do not hide the backups that a deleted guest had in their place before', async () => {
+      const dns = {name: 'dns', type: 'lxc'}
+      configure({storage: 'nas'}, dns)
+      await backUp(0)
+      await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])
+      configure({storage: 'local', copies: [{name: 'second', storage: 'nas'}]}, dns)
+      expect((await run('backup', 'verify', 'dns')).exitCode).to.equal(0)
     })
 
     it('are not judged while the cluster does not answer', async () => {

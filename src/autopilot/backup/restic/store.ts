@@ -183,7 +183,8 @@ export class ResticStore extends ResticRepository implements FileStore {
     if (problem !== undefined && !stdout.readableEnded) restic.process.kill()
     const ended = await restic.ended
     // If restic has ended early, its own message says more.
-    const failed = (hasFailedItself(ended) ? undefined : problem) ?? failureOfProgram(dump.value, ended) ?? problem
+    if (problem !== undefined && !hasFailedItself(ended)) return err(problem)
+    const failed = failureOfProgram(dump.value, ended) ?? problem
     return failed === undefined ? ok(undefined) : err(await this.#explained(id, failed))
   }
 

@@ -30,7 +30,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
     const {all, from} = flags
     const names = argv as string[]
     const services = await this.services(names)
-    const targets = from === undefined ? [] : await this.copies(names, from)
+    const targets = from === undefined ? [] : await this.copies(names, from, true)
     const autopilot = await this.open()
     const options = {parallel: 2, signal: this.signal}
     this.progress.start('read backups')

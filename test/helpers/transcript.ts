@@ -49,7 +49,7 @@ export async function playScene(
   const ssh = fakeSsh()
   let called = 0
   /** That of the cluster, so that no result depends on the hour; commands that take a second are a minute apart. */
-  const clock = {aheadMs: cluster.simulator.world.clock.nowMs() - Date.now()}
+  const clock = {nowMs: cluster.simulator.world.clock.nowMs()}
   const options: RunOptions = {
     configDir: folder.path,
     cwd: folder.path,
@@ -115,7 +115,7 @@ export async function playScene(
       } else if (line.startsWith('$ homelab ')) {
         lines.push(line)
         await cluster.simulator.advance(60)
-        clock.aheadMs += 60_000
+        clock.nowMs += 60_000
         typed.push(line)
         const [, command = '', , , file] = COMMAND.exec(line)!
         const outcome = await perform(splitCommand(command)!.slice(2), async () => {
@@ -178,14 +178,16 @@ async function endsWithout(
   return [...ends].map(([end, requests]) => `${end}: without ${requests.join(', ')}`)
 }
 
+const PAUSE_MS = 10
 const LOST = ' (its answer)'
 
-/** Waiting takes no time, here and in the cluster. */
-function timeOf({simulator}: TestCluster, clock: {readonly aheadMs: number}): NonNullable<RunOptions['runtime']> {
+/** Waiting takes no real time. For a command, each pause lasts a moment and nothing else counts, however busy the computer is. */
+function timeOf({simulator}: TestCluster, clock: {nowMs: number}): NonNullable<RunOptions['runtime']> {
   return {
-    now: () => Date.now() + clock.aheadMs,
+    now: () => clock.nowMs,
     random: () => 0.5,
     async sleep(milliseconds) {
+      clock.nowMs += Math.min(milliseconds, PAUSE_MS)
       await simulator.advance(milliseconds / 1000)
       await new Promise(setImmediate)
     },

@@ -30,6 +30,8 @@ for (const pveVersion of NEWEST) {
     const node = (...argv: string[]) =>
       cluster.run(['proxmox', 'node', ...argv, '--json'], {env: {HOMELAB_STATE_DIR: folder}})
     const where = async (): Promise<Record<number, string>> => {
+      // Lists may be some seconds old.
+      cluster.simulator.sendUpdates()
       const rows: Row[] = [
         ...(await cluster.run(['proxmox', 'vm', 'list', '--json'])).json(),
         ...(await cluster.run(['proxmox', 'lxc', 'list', '--json'])).json(),

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {playScene} from '../helpers/transcript.js'
+import {playScene, setStage} from '../helpers/transcript.js'
 
 const page = fs.readFileSync(new URL('../../docs/web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */
@@ -19,7 +19,10 @@ describe('tasks of the web interface', () => {
     describe(`on Proxmox VE ${pveVersion}`, () => {
       let cluster: TestCluster
 
-      before(async () => void (cluster = await startCluster({pveVersion})))
+      before(async () => {
+        cluster = await startCluster({pveVersion})
+        await setStage(cluster)
+      })
       after(() => cluster.stop())
 
       for (const {command, title} of tasks)

@@ -1,12 +1,13 @@
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
-import net, {type AddressInfo} from 'node:net'
+import net from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import type {Suite} from 'mocha'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {removeFolder} from './remove-folder.js'
+import {freePort} from './free-port.js'
 
 /** A test that is skipped fails the whole run. */
 export const describeAsRoot = (name: string, tests: (this: Suite) => void): void => {
@@ -55,10 +56,7 @@ export class TestDocker {
     this.#daemon = spawn('dockerd', [...options, ...places, `--host=${this.environment.DOCKER_HOST}`], {
       ...{env: this.environment, stdio: [...stdio]},
     })
-    const server = net.createServer().listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    this.#port = (server.address() as AddressInfo).port
-    server.close()
+    this.#port = await freePort()
     const storage = `{filesystem: {rootdirectory: ${this.at('registry')}}}`
     fs.writeFileSync(
       this.at('registry.yml'),

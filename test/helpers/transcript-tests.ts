@@ -5,7 +5,7 @@ import {fileURLToPath} from 'node:url'
 
 import type {SimulatorOptions} from '../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from './cluster.js'
-import {playScene, readScenes, type Scene} from './transcript.js'
+import {playScene, readScenes, setStage, type Scene} from './transcript.js'
 
 const FOLDER = fileURLToPath(new URL('../commands/transcripts/', import.meta.url))
 
@@ -14,9 +14,6 @@ const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
   'release-9.txt': {pveVersion: '9.2'},
   'single-node.txt': {fixture: 'empty'},
 }
-
-/** A Wednesday at noon: what is due at night does not happen by itself. */
-const START = Date.UTC(2027, 0, 6, 12)
 
 /** Topics that type each command many times, each time without another request or its answer. */
 const REFUSALS = ['denied', 'refused']
@@ -47,11 +44,7 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
         cluster = await startCluster(OTHER_CLUSTERS[name])
       })
 
-      beforeEach(async () => {
-        const {simulator} = cluster
-        await simulator.advance((START - simulator.world.clock.nowMs()) / 1000)
-        await simulator.reset()
-      })
+      beforeEach(() => setStage(cluster))
 
       after(() => cluster.stop())
 

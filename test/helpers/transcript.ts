@@ -29,6 +29,15 @@ export function readScenes(text: string): readonly Scene[] {
     })
 }
 
+/** A Wednesday at noon: what is due at night does not happen by itself. */
+const START = Date.UTC(2027, 0, 6, 12)
+
+/** Makes a cluster as new, at a time that is always the same. */
+export async function setStage({simulator}: TestCluster): Promise<void> {
+  await simulator.advance((START - simulator.world.clock.nowMs()) / 1000)
+  await simulator.reset()
+}
+
 export interface Performance extends RunOutcome {
   /** The requests that are no GET. */
   readonly changes: readonly string[]
@@ -314,6 +323,7 @@ export function steady(text: string): string {
     .replaceAll(/\b(?:\d+m )?\d+(?:\.\d+)? ?(m?s)\b/g, '0$1')
     .replaceAll(/^(Net (?:in|out) ) .*$/gm, '$1 0')
     .replaceAll(/(?<=\S) {2,}/g, '  ')
+    .replaceAll(/(?<= {2})\d+m(?= {2}|$)/gm, '0s')
     .replaceAll(/(?<=TIME {2})\d+(?= {2}FINGERPRINT)/g, '0')
     .replaceAll(/\b[\da-f]{40}\b/g, 'DIGEST')
     .replaceAll(

@@ -16,6 +16,7 @@ import {Programs} from '../../src/autopilot/programs/program.js'
 import {newChannel} from '../../src/autopilot/channels/kind.js'
 import {CHANNELS} from '../../src/autopilot/channels/list.js'
 import {selfSigned, type TestCertificate} from '../helpers/certificate.js'
+import {freePort} from '../helpers/free-port.js'
 
 const secret = (text: string) => () => okAsync(new Secret(text))
 const programs = new Programs(process.env)
@@ -32,11 +33,7 @@ const STRANGE = {id: '1', event: 'backup_failed', service: 'db', createdAt: 0} a
 
 /** Where nothing listens. */
 async function unusedAddress(): Promise<string> {
-  const server = http.createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const {port} = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return `http://127.0.0.1:${port}`
+  return `http://127.0.0.1:${await freePort()}`
 }
 
 describe('channels', () => {

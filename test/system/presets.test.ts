@@ -2,10 +2,10 @@ import {expect} from 'chai'
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
 import https from 'node:https'
-import net, {type AddressInfo} from 'node:net'
 import path from 'node:path'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {runCommand} from '../helpers/run-command.js'
+import {freePort} from '../helpers/free-port.js'
 
 describe('services that many people have', () => {
   let folder: ConfigFolder
@@ -37,10 +37,7 @@ describe('services that many people have', () => {
   }
 
   it('Caddy comes back with its certificates', async () => {
-    const server = net.createServer().listen(0, '127.0.0.1')
-    await new Promise((resolve) => server.once('listening', resolve))
-    const {port} = server.address() as AddressInfo
-    server.close()
+    const port = await freePort()
     const caddyfile = `{\nadmin off\nauto_https disable_redirects\nskip_install_trust\n}\nhttps://localhost:${port} {\ntls internal\nrespond "hello"\n}`
     folder.write('etc/Caddyfile', caddyfile)
     fs.mkdirSync(at('lib'))

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
-import net, {type AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
@@ -10,6 +9,7 @@ import {systemClock} from '../../src/domain/time/clock.js'
 import {ArchiveStore} from '../../src/autopilot/backup/archives.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {ResticStore} from '../../src/autopilot/backup/restic/store.js'
+import {freePort} from '../helpers/free-port.js'
 
 /** Not that of other tests, which use /var/tmp at the same time. */
 const RUN = '20260131-033000-host'
@@ -41,10 +41,7 @@ describe('backups of other hosts', () => {
 
   async function startServer(): Promise<void> {
     for (const key of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
-    const probe = net.createServer()
-    await new Promise<void>((resolve) => probe.listen(0, '127.0.0.1', resolve))
-    ;({port} = probe.address() as AddressInfo)
-    await new Promise((resolve) => probe.close(resolve))
+    port = await freePort()
     const config = [
       ...[`Port ${port}`, 'ListenAddress 127.0.0.1', `HostKey ${at('host')}`, `AuthorizedKeysFile ${at('user.pub')}`],
       ...['StrictModes no', 'PasswordAuthentication no', 'UsePAM no', `PidFile ${at('pid')}`],

@@ -13,6 +13,7 @@ import {RequestError} from '../../../src/proxmox/request-error.js'
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {selfSigned, type TestCertificate} from '../../helpers/certificate.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
+import {freePort} from '../../helpers/free-port.js'
 import {answer, httpsServer, type Handler, type Received, type TestServer} from '../../helpers/https-server.js'
 
 const TOKEN_SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
@@ -376,7 +377,7 @@ describe('connection', () => {
     })
 
     it('says that nothing was sent when the port is closed, also for writes', async () => {
-      const port = await closedPort()
+      const port = await freePort()
       const error = (await connect(`https://127.0.0.1:${port}`).request('post', '/nodes'))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({
         kind: 'not-connected',
@@ -614,12 +615,3 @@ describe('connection', () => {
     })
   })
 })
-
-/** A port on which nothing listens. */
-async function closedPort(): Promise<number> {
-  const server = net.createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const {port} = server.address() as net.AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
-}

@@ -1,0 +1,17 @@
+import {randomInt} from 'node:crypto'
+import {once} from 'node:events'
+import net from 'node:net'
+
+/** A port on which nothing listens. It lies below those that the system gives to other tests meanwhile. */
+export async function freePort(): Promise<number> {
+  const port = randomInt(20_000, 32_000)
+  const probe = net.createServer().listen(port, '127.0.0.1')
+  try {
+    await once(probe, 'listening')
+  } catch {
+    return freePort()
+  }
+
+  await once(probe.close(), 'close')
+  return port
+}

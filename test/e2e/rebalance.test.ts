@@ -21,6 +21,7 @@ for (const pveVersion of RELEASES) {
       // What could have stayed on pve2 crowds pve1.
       const moved = await cluster.run(['proxmox', 'vm', 'migrate', 'git', '--to', 'pve1'])
       expect(moved.exitCode, moved.stderr).to.equal(0)
+      cluster.simulator.sendUpdates()
     })
     afterEach(async () => {
       await cluster.simulator.faults.clear()
@@ -28,7 +29,11 @@ for (const pveVersion of RELEASES) {
     })
     after(() => cluster.stop())
 
-    const rebalance = (...argv: string[]) => cluster.run(['proxmox', 'rebalance', ...argv, '--json'])
+    const rebalance = (...argv: string[]) => {
+      // Otherwise the nodes may not have reported their memory since the last move.
+      cluster.simulator.sendUpdates()
+      return cluster.run(['proxmox', 'rebalance', ...argv, '--json'])
+    }
     const nodeOf = async (noun: 'lxc' | 'vm', vmid: number): Promise<string> =>
       (await cluster.run(['proxmox', noun, 'show', String(vmid), '--json'])).json().node
     const moved = (moves: readonly Move[]) => moves.map(({from, to, vmid}) => ({vmid, from, to}))

@@ -29,9 +29,10 @@ const KEPT = 3
 const ENOUGH = 30 * MINUTE
 const NAMES = ['db', 'shop', 'wiki']
 
+/** Without a folder for backups: a real process would look at it, and hours would pass here meanwhile. */
 const SETTINGS: AutopilotSettings = {
   ...DEFAULTS,
-  backup: {...DEFAULTS.backup, root: '/none', schedule: '*:00', retention: {last: KEPT}},
+  backup: {...DEFAULTS.backup, schedule: '*:00', retention: {last: KEPT}},
   updates: {...DEFAULTS.updates, mode: 'apply', schedule: '0/2:20'},
   services: NAMES.map((name): ServiceSettings => ({
     ...{name, type: 'generic', backup: true, paths: ['/none'], exclude: []},

@@ -6,51 +6,17 @@
  *     node scripts/standalone.mjs amd64 arm64    `release/homelab-linux-amd64` and `-arm64`
  */
 import {execFileSync} from 'node:child_process'
-import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
+import {HOST_ARCH, RUNTIMES, runtimeFor} from './bun-runtime.mjs'
+
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
-const BUN = '1.5.0'
-/** The packages with Bun, and the checksums of their archives. */
-const RUNTIMES = {
-  amd64: {
-    target: 'bun-linux-x64',
-    name: 'bun-linux-x64',
-    sha512: 'D42dKQKqEJGGJ7ECSHkF8BV2M/nTP6ZJPr1p1ph3LHo79R4WPicLRDewd9O7yLRnExExNmr033YebWE8INHAPg==',
-  },
-  arm64: {
-    target: 'bun-linux-arm64',
-    name: 'bun-linux-aarch64',
-    sha512: '2wuCl4uzDRyEcce91YcO/znzgCJPHNQ4tWp8tA24hreFW0jVlOwochNZ4ikPQ7rLFuh13ZpnWj766m3JcrVYhQ==',
-  },
-}
-/** This processor, in the words of Debian and Docker. */
-const HERE = process.arch === 'x64' ? 'amd64' : process.arch
 /** Where the program finds its own files. */
 const INSIDE = '/$bunfs/root'
 /** Asked for inside try/catch, and as well missing. SQLite is in the runtime. */
 const LEFT_OUT = ['typescript', 'source-map-support', '@photostructure/sqlite']
-const cache = path.join(root, 'node_modules/.cache/bun')
-
-/** Returns the path of Bun for a processor. It is downloaded once. */
-function runtimeFor(processor) {
-  const {name, sha512} = RUNTIMES[processor]
-  const folder = path.join(cache, `${name}-${BUN}`)
-  const program = path.join(folder, 'package/bin/bun')
-  if (fs.existsSync(program)) return program
-  fs.mkdirSync(folder, {recursive: true})
-  const options = {cwd: folder, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore']}
-  const archive = path.join(folder, execFileSync('npm', ['pack', `@oven/${name}@${BUN}`], options).trim())
-  const found = createHash('sha512').update(fs.readFileSync(archive)).digest('base64')
-  if (found !== sha512) throw new Error(`${archive} has another checksum: ${found}`)
-  // Renamed at the end, so that an interrupted download is not taken for a complete one.
-  execFileSync('tar', ['-xzf', archive, '--transform=s,bin/bun$,bin/bun.part,'], {cwd: folder})
-  fs.rmSync(archive)
-  fs.renameSync(`${program}.part`, program)
-  return program
-}
 
 /** Copies dist, with the code apart: the runtime finds code that it has compiled only through `require` with a fixed name. */
 function prepare(stage) {
@@ -126,7 +92,7 @@ function build(processor, name, stage) {
     ],
     ...[`--target=${RUNTIMES[processor].target}`, ...LEFT_OUT.map((name) => `--external=${name}`), ...assets],
   ]
-  execFileSync(runtimeFor(HERE), ['build', 'homelab.cjs', ...options, `--outfile=${target}`], {
+  execFileSync(runtimeFor(HOST_ARCH), ['build', 'homelab.cjs', ...options, `--outfile=${target}`], {
     cwd: stage,
     stdio: ['ignore', 'ignore', 'inherit'],
   })
@@ -134,12 +100,12 @@ function build(processor, name, stage) {
 }
 
 const processors = process.argv.slice(2)
-const unknown = [HERE, ...processors].find((one) => !(one in RUNTIMES))
+const unknown = [HOST_ARCH, ...processors].find((one) => !(one in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
 const stage = fs.mkdtempSync(path.join(root, '.build-'))
 try {
   prepare(stage)
-  if (processors.length === 0) build(HERE, 'homelab', stage)
+  if (processors.length === 0) build(HOST_ARCH, 'homelab', stage)
   for (const one of processors) build(one, `homelab-linux-${one}`, stage)
 } finally {
   fs.rmSync(stage, {force: true, recursive: true})

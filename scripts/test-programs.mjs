@@ -1,17 +1,24 @@
-/** Installs the programs that the system tests use, where they are missing and Debian's packages can be installed. */
+/** Installs and downloads everything that the system tests need, because they run without a network. */
 import {spawnSync} from 'node:child_process'
 
-/** By program. */
+import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
+
+/** Debian packages, by the program or file that shows they are installed. */
 const PACKAGES = {
+  '/usr/lib/python3/dist-packages/proxmoxer': 'python3-proxmoxer',
+  '/usr/lib/python3/dist-packages/requests': 'python3-requests',
   busybox: 'busybox-static',
   caddy: 'caddy',
   chromium: 'chromium',
+  curl: 'curl',
   'docker-compose': 'docker-compose',
   'docker-registry': 'docker-registry',
   dockerd: 'docker.io',
   fish: 'fish',
   getfattr: 'attr',
+  git: 'git',
   ip: 'iproute2',
+  jq: 'jq',
   libvirtd: 'libvirt-daemon-system libvirt-daemon-driver-qemu',
   promtool: 'prometheus',
   'qemu-img': 'qemu-utils',
@@ -19,6 +26,7 @@ const PACKAGES = {
   restic: 'restic',
   setfacl: 'acl',
   sqlite3: 'sqlite3',
+  ssh: 'openssh-client',
   sshd: 'openssh-server',
   virsh: 'libvirt-clients',
   zsh: 'zsh',
@@ -27,7 +35,7 @@ const PACKAGES = {
 
 const run = (line) =>
   spawnSync('sh', ['-c', `PATH=$PATH:/usr/sbin; ${line}`], {stdio: ['ignore', 'ignore', 'inherit']}).status === 0
-const missing = () => Object.keys(PACKAGES).filter((program) => !run(`command -v ${program}`))
+const missing = () => Object.keys(PACKAGES).filter((program) => !run(`command -v ${program} || test -d ${program}`))
 
 const packages = missing().map((program) => PACKAGES[program])
 if (packages.length > 0) {
@@ -43,3 +51,5 @@ if (left.length > 0) {
   )
   process.exitCode = 1
 }
+
+runtimeFor(HOST_ARCH)

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {execFile, spawn} from 'node:child_process'
+import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -14,6 +14,12 @@ interface Ran {
   readonly output: string
   readonly argv: string
   readonly exitCode: number | null
+}
+
+/** The command lines of all processes, as any user of a Linux machine can read them. */
+function processList(): string {
+  if (process.platform !== 'linux') return execFileSync('ps', ['-eo', 'args'], {encoding: 'utf8'})
+  return spawnSync('sh', ['-c', 'cat /proc/[0-9]*/cmdline'], {encoding: 'utf8'}).stdout.replaceAll('\0', ' ')
 }
 
 describe('secrets', () => {
@@ -37,10 +43,7 @@ describe('secrets', () => {
         env: {PATH: process.env.PATH, HOME: folder, HOMELAB_CONFIG_DIR: path.join(folder, 'config'), ...env},
       })
       let output = ''
-      let seen = ''
-      execFile('ps', ['-eo', 'args'], (_error, list) => {
-        seen = list
-      })
+      const seen = processList()
       child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
       child.stderr.on('data', (chunk: Buffer) => (output += chunk.toString()))
       child.stdin.end(input)

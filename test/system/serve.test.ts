@@ -66,8 +66,9 @@ describe('autopilot serve', () => {
     expect(await once(child, 'exit')).to.deep.equal([0, null])
   })
 
-  // A network of its own, whose connection can be cut, needs root.
-  const test = process.getuid?.() === 0 ? it : it.skip
+  // Creating a network namespace needs root.
+  const test: (title: string, body: () => Promise<void>) => unknown =
+    process.getuid?.() === 0 ? it : (title: string) => process.stderr.write(`Not run without root: ${title}\n`)
   test('reports a lost internet connection once, and its return, with 200 services that need it', async () => {
     const network = `homelab-${process.pid}`
     const ip = (...args: readonly string[]): void => {

@@ -75,7 +75,8 @@ export class ArchiveStore implements FileStore {
         const {parts = [], sizeBytes} = written.value
         const manifest: Manifest = {
           ...{version: 1, service: service.name, run, computer: os.hostname(), createdAt: created.toISOString()},
-          ...{host: addressOf(service.host), ...written.value, compression: this.settings.compression},
+          host: addressOf(service.host),
+          ...written.value,
           ...defined({counts: counts?.({parts: partsFrom(parts), sizeBytes})}),
         }
         const read = await this.#unpack(path.join(folder, `${manifest.archive}${UNFINISHED}`), manifest, drained)

@@ -22,6 +22,16 @@ export function packerOf({
     : {command: compression, args: COMPRESSORS[compression].pack(compressionLevel)}
 }
 
+/** Chooses the compression for a new archive. A base Debian system has gzip, but not zstd. */
+export async function availableCompression(
+  {compression, fallbackCompression}: Pick<BackupSettings, 'compression' | 'fallbackCompression'>,
+  programs: Programs,
+): Promise<Compression> {
+  if (compression === 'none' || fallbackCompression === undefined) return compression
+  const probed = await programs.run({command: compression, args: ['--version']})
+  return probed.isErr() && probed.error.kind === 'not-supported' ? fallbackCompression : compression
+}
+
 /** The end of the names of archives. */
 export function suffixOf(compression: Compression): string {
   return `.tar${compression === 'none' ? '' : COMPRESSORS[compression].suffix}`

@@ -11,15 +11,18 @@ import {failureOfProgram, type Programs} from '../programs/program.js'
 import {TAR_ACCEPTED, TarListing} from '../programs/tar.js'
 import type {HostFiles} from './host-files.js'
 import type {Manifest} from './manifest.js'
-import {packerOf, settled, suffixOf} from './packing.js'
+import {availableCompression, packerOf, settled, suffixOf} from './packing.js'
 import {Sealer} from './sealed-file.js'
 
 /** The end of the names of files that are still being written. */
 export const UNFINISHED = '.part'
 
-export type ArchiveSettings = Pick<BackupSettings, 'compression' | 'compressionLevel'>
+export type ArchiveSettings = Pick<BackupSettings, 'compression' | 'compressionLevel' | 'fallbackCompression'>
 
-type Archived = Pick<Manifest, 'archive' | 'files' | 'parts' | 'seal' | 'sha256' | 'sizeBytes' | 'storedBytes'> & {
+type Archived = Pick<
+  Manifest,
+  'archive' | 'compression' | 'files' | 'parts' | 'seal' | 'sha256' | 'sizeBytes' | 'storedBytes'
+> & {
   readonly warnings: string[]
 }
 
@@ -29,7 +32,8 @@ export async function writeArchive(
   settings: ArchiveSettings,
   programs: Programs,
 ): Promise<Result<Archived, Failure>> {
-  const archive = `${name}${suffixOf(settings.compression)}`
+  const compression = await availableCompression(settings, programs)
+  const archive = `${name}${suffixOf(compression)}`
   const create = {flags: 'wx', mode: 0o600}
   const list = createGzip()
   const listed = pipeline(list, fs.createWriteStream(path.join(folder, `${name}.files.gz${UNFINISHED}`), create))
@@ -50,7 +54,7 @@ export async function writeArchive(
   }
   const file = fs.createWriteStream(path.join(folder, `${archive}${UNFINISHED}`), {...create, flush: true})
   const files = listing.through(tar.process.stdout)
-  const compress = packerOf(settings)
+  const compress = packerOf({...settings, compression})
   const packer = compress && programs.start(compress)
   const flowed = await settled(
     packer === undefined
@@ -80,7 +84,12 @@ export async function writeArchive(
   if (complete instanceof Error) return err(failure('check-failed', `the archive is incomplete: ${complete.message}`))
   const sealed = sealer.end()
   return ok({
-    ...{archive, ...sealed, storedBytes: sealed.seal.bytes, sizeBytes: listing.bytes, files: listing.files},
+    archive,
+    compression,
+    ...sealed,
+    storedBytes: sealed.seal.bytes,
+    sizeBytes: listing.bytes,
+    files: listing.files,
     ...defined({parts: counter?.parts}),
     warnings: [...warnings, ...(tarEnded.code === 0 ? [] : [`files changed while they were read: ${tarEnded.stderr}`])],
   })

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -25,9 +26,10 @@ export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
       compressionLevel: raw.compression_level,
+      fallbackCompression: raw.compression_algorithm === undefined ? ('gzip' as const) : undefined,
       variables: raw.environment_file === undefined ? undefined : variablesOf(raw.environment_file, reading),
     }),
-    nodePaths: enabled(direct)?.node_paths ?? {},
+    nodePaths: dictionary(enabled(direct)?.node_paths ?? {}),
     backend: backendOf(raw),
     retention: retentionOf(raw),
     compression: raw.compression === false ? 'none' : (raw.compression_algorithm ?? 'zstd'),

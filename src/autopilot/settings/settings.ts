@@ -120,6 +120,8 @@ export interface BackupSettings {
   readonly retention: Retention
   readonly compression: Compression
   readonly compressionLevel?: number
+  /** Used for archives on a machine that lacks the program for `compression`. Absent if the user chose the algorithm. */
+  readonly fallbackCompression?: Compression
   /** Reads variables for restic, e.g. the login of a storage in the cloud. */
   readonly variables?: () => Result<Readonly<Record<string, string>>, Failure>
 }

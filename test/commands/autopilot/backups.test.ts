@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -29,6 +30,23 @@ describe('autopilot', () => {
     })
     return {exitCode, stderr, result: JSON.parse(stdout)}
   }
+
+  it('compresses archives with gzip on a machine without zstd, unless zstd is configured', async () => {
+    const bin = path.join(home, 'bin')
+    fs.mkdirSync(bin)
+    execFileSync('sh', ['-c', 'for name in sh tar gzip find stat cat; do ln -s "$(command -v $name)" "$0"; done', bin])
+    const root = path.join(home, 'backups')
+    const backUp = async (backup: object) => {
+      const services = [{name: 'hosts', type: 'generic', backup_paths: ['/etc/hosts']}]
+      fs.writeFileSync(file(), JSON.stringify({backup, services}))
+      return cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, env: {PATH: bin}})
+    }
+
+    expect((await backUp({root})).exitCode).to.equal(0)
+    expect(fs.readdirSync(path.join(root, 'hosts')).join()).to.contain('.tar.gz')
+    expect((await run('backup', 'restore', 'hosts', '--to', path.join(home, 'restored'))).exitCode).to.equal(0)
+    expect((await backUp({root, compression_algorithm: 'zstd'})).stdout).to.contain('program zstd not found')
+  })
 
   it('uses a file of the current folder only after its approval', async () => {
     const here = path.join(home, 'project')

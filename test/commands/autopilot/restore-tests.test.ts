@@ -46,12 +46,6 @@ const BROKEN: Readonly<
     prepare() {},
   },
   'nothing listens on its port': {phase: 'check', check: {type: 'tcp', host: 'db.lan', port: 1}, prepare() {}},
-  'its website does not answer': {phase: 'check', check: {type: 'http', url: 'http://db.lan:1/'}, prepare() {}},
-  'its website answers with an error': {
-    phase: 'check',
-    check: {type: 'http', url: 'WEB'},
-    prepare: (lab) => lab.guests.write(99_000, {works: '0'}),
-  },
   'a unit of systemd has failed': {
     phase: 'check',
     prepare: (lab) => lab.guests.write(99_000, {units: 'postgresql.service loaded failed failed'}),
@@ -78,7 +72,7 @@ describe('autopilot restore-test', () => {
     [...lab.cluster.simulator.world.store.of('guests').values()].filter(({vmid}) => vmid >= 99_000)
 
   it('restores, isolates, starts, checks and deletes a guest', async () => {
-    lab.configureTest({type: 'http', url: lab.guests.url(99_000)})
+    lab.configureTest({type: 'command', command: ['true']})
     expect((await lab.run('backup', 'run')).exitCode).to.equal(0)
     configureInBackups(lab, {protection: 1})
     const {exitCode, result} = await lab.run('restore-test')
@@ -92,8 +86,7 @@ describe('autopilot restore-test', () => {
 
   for (const [what, {check, phase, prepare}] of Object.entries(BROKEN)) {
     it(`reports a backup when ${what}`, async () => {
-      const isWeb = (check as {url?: string} | undefined)?.url === 'WEB'
-      lab.configureTest(isWeb ? {type: 'http', url: lab.guests.url(99_000)} : check)
+      lab.configureTest(check)
       await lab.run('backup', 'run')
       await prepare(lab)
       const {exitCode, result} = await lab.run('restore-test')

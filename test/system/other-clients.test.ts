@@ -1,6 +1,6 @@
-/** Clients nobody here wrote talk to a simulator as they talk to a Proxmox VE. Those that are not installed are left out. */
+/** Third-party clients work against the simulator as they do against Proxmox VE. */
 import {expect} from 'chai'
-import {spawn, spawnSync} from 'node:child_process'
+import {spawn} from 'node:child_process'
 import {mkdtempSync, rmSync, writeFileSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
@@ -78,9 +78,8 @@ console.log(JSON.stringify(said))
 process.exit(0)
 `
 
-const pythons = ['/usr/bin/python3', 'python3']
-const python = pythons.find((program) => spawnSync(program, ['-c', 'import proxmoxer, requests']).status === 0)
-const hasCurl = spawnSync('curl', ['--version']).status === 0
+/** Debian's Python, which sees the python3-proxmoxer package. */
+const python = '/usr/bin/python3'
 
 describe('clients of others', () => {
   let simulator: Simulator
@@ -124,26 +123,24 @@ describe('clients of others', () => {
     })
   }
 
-  if (python !== undefined) {
-    for (const login of ['token', 'password'] as const) {
-      it(`python's proxmoxer lists, clones, waits, takes snapshots, uploads and deletes, by ${login}`, async () => {
-        const env = login === 'token' ? token : {...token, PVE_PASSWORD: 'demo-root-password'}
-        const said = JSON.parse(await run(python, ['-c', PROXMOXER], env))
-        expect(said).to.deep.equal({
-          names: ['db', 'debian-12', 'ubuntu-22.04'],
-          clone: 'OK',
-          start: 'OK',
-          running: 'running',
-          snapshot: 'OK',
-          snapshots: ['before', 'current'],
-          upload: 'OK',
-          isos: ['local:iso/debian-12.7.0-amd64-netinst.iso', 'local:iso/small.iso'],
-          stop: 'OK',
-          delete: 'OK',
-          gone: [500, "Configuration file 'nodes/pve1/qemu-server/300.conf' does not exist"],
-        })
+  for (const login of ['token', 'password'] as const) {
+    it(`python's proxmoxer lists, clones, waits, takes snapshots, uploads and deletes, by ${login}`, async () => {
+      const env = login === 'token' ? token : {...token, PVE_PASSWORD: 'demo-root-password'}
+      const said = JSON.parse(await run(python, ['-c', PROXMOXER], env))
+      expect(said).to.deep.equal({
+        names: ['db', 'debian-12', 'ubuntu-22.04'],
+        clone: 'OK',
+        start: 'OK',
+        running: 'running',
+        snapshot: 'OK',
+        snapshots: ['before', 'current'],
+        upload: 'OK',
+        isos: ['local:iso/debian-12.7.0-amd64-netinst.iso', 'local:iso/small.iso'],
+        stop: 'OK',
+        delete: 'OK',
+        gone: [500, "Configuration file 'nodes/pve1/qemu-server/300.conf' does not exist"],
       })
-    }
+    })
   }
 
   for (const login of ['token', 'password'] as const) {
@@ -157,39 +154,37 @@ describe('clients of others', () => {
     })
   }
 
-  if (hasCurl) {
-    it('curl logs in, sends forms and files, and understands the answers', async () => {
-      const curl = (...args: string[]): Promise<string> =>
-        run('curl', ['--silent', '--show-error', '--insecure', ...args])
-      const api = `${simulator.url}/api2/json`
-      const login = JSON.parse(
-        await curl(
-          '--data-urlencode',
-          'username=root@pam',
-          '--data',
-          'password=demo-root-password',
-          `${api}/access/ticket`,
-        ),
-      ).data
-      const ticket = [
-        '--cookie',
-        `PVEAuthCookie=${login.ticket}`,
-        '--header',
-        `CSRFPreventionToken: ${login.CSRFPreventionToken}`,
-      ]
-      expect(JSON.parse(await curl(...ticket, `${api}/version`)).data.release).to.equal('8.4')
-      const header = ['--header', `Authorization: PVEAPIToken=${simulator.tokenId}=${simulator.tokenSecret}`]
-      const made = JSON.parse(
-        await curl(...header, '--data', 'vmid=310&memory=512&name=curled', `${api}/nodes/pve1/qemu`),
-      )
-      expect(made.data).to.match(/^UPID:pve1:.*:qmcreate:310:/)
-      const upload = ['--form', 'content=iso', '--form', `filename=@${token['PVE_ISO']}`]
-      const uploaded = await curl(...header, ...upload, `${api}/nodes/pve1/storage/local/upload`)
-      expect(JSON.parse(uploaded).data).to.match(/^UPID:pve1:.*:imgcopy:/)
-      const code = ['--output', '/dev/null', '--write-out', '%{http_code}']
-      expect(await curl(...header, ...code, '--request', 'DELETE', `${api}/nodes/pve1/qemu/310`)).to.equal('200')
-      expect(await curl(...header, ...code, `${api}/nodes/pve1/nonsense`)).to.equal('501')
-      expect(await curl(...header, '--compressed', `${api}/access/roles`)).to.contain('PVEAdmin')
-    })
-  }
+  it('curl logs in, sends forms and files, and understands the answers', async () => {
+    const curl = (...args: string[]): Promise<string> =>
+      run('curl', ['--silent', '--show-error', '--insecure', ...args])
+    const api = `${simulator.url}/api2/json`
+    const login = JSON.parse(
+      await curl(
+        '--data-urlencode',
+        'username=root@pam',
+        '--data',
+        'password=demo-root-password',
+        `${api}/access/ticket`,
+      ),
+    ).data
+    const ticket = [
+      '--cookie',
+      `PVEAuthCookie=${login.ticket}`,
+      '--header',
+      `CSRFPreventionToken: ${login.CSRFPreventionToken}`,
+    ]
+    expect(JSON.parse(await curl(...ticket, `${api}/version`)).data.release).to.equal('8.4')
+    const header = ['--header', `Authorization: PVEAPIToken=${simulator.tokenId}=${simulator.tokenSecret}`]
+    const made = JSON.parse(
+      await curl(...header, '--data', 'vmid=310&memory=512&name=curled', `${api}/nodes/pve1/qemu`),
+    )
+    expect(made.data).to.match(/^UPID:pve1:.*:qmcreate:310:/)
+    const upload = ['--form', 'content=iso', '--form', `filename=@${token['PVE_ISO']}`]
+    const uploaded = await curl(...header, ...upload, `${api}/nodes/pve1/storage/local/upload`)
+    expect(JSON.parse(uploaded).data).to.match(/^UPID:pve1:.*:imgcopy:/)
+    const code = ['--output', '/dev/null', '--write-out', '%{http_code}']
+    expect(await curl(...header, ...code, '--request', 'DELETE', `${api}/nodes/pve1/qemu/310`)).to.equal('200')
+    expect(await curl(...header, ...code, `${api}/nodes/pve1/nonsense`)).to.equal('501')
+    expect(await curl(...header, '--compressed', `${api}/access/roles`)).to.contain('PVEAdmin')
+  })
 })

@@ -1,0 +1,37 @@
+/** Fails every test or hook during which something tried to reach an address beyond loopback. Loaded by `.mocharc.json`. */
+const fs = require('node:fs')
+const os = require('node:os')
+const path = require('node:path')
+const {Runnable} = require('mocha')
+
+// Each parallel worker has its own log, so that the attempt is charged to the right test.
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-network-guard-'))
+const log = path.join(folder, 'attempts')
+fs.writeFileSync(log, '')
+// Some tests start programs as another user.
+fs.chmodSync(folder, 0o755)
+fs.chmodSync(log, 0o666)
+process.on('exit', () => fs.rmSync(folder, {force: true, recursive: true}))
+
+const NAMESPACE = '/proc/self/ns/net'
+process.env.NETWORK_GUARD_LOG = log
+process.env.NETWORK_GUARD_NAMESPACE = fs.existsSync(path.dirname(NAMESPACE)) ? fs.readlinkSync(NAMESPACE) : ''
+process.env.PATH = [path.join(__dirname, 'bin'), process.env.PATH].join(path.delimiter)
+require('./preload.cjs')
+
+// Tests stub these functions.
+const {readFileSync, truncateSync} = fs
+
+function takeViolation() {
+  const attempts = new Set(readFileSync(log, 'utf8').split('\n').filter(Boolean))
+  if (attempts.size === 0) return undefined
+  truncateSync(log)
+  const lines = [...attempts].map((attempt) => `  - ${attempt}`)
+  return new Error(`Tests may only use loopback. Nothing was sent, but this test tried to:\n${lines.join('\n')}`)
+}
+
+// A failing `afterEach` hook would abort the rest of the file instead of failing the one test.
+const {run} = Runnable.prototype
+Runnable.prototype.run = function (done) {
+  return run.call(this, (error) => done(takeViolation() ?? error))
+}

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
+import {dictionary} from '../../domain/dictionary.js'
 import {CHANNELS} from '../channels/list.js'
 import {CHECKS} from '../checks/list.js'
 import {drillProblems} from '../settings/drill.js'
@@ -242,7 +243,7 @@ function servicesIn(file: string, environment: AppEnvironment): Result<readonly 
     .map(({values}) => values)
 }
 
-const REMEDIES: Readonly<Record<string, string>> = {
+const REMEDIES = dictionary<string>({
   alert_cooldown: 'use a duration, e.g. 1h',
   backup_paths: 'use absolute paths, e.g. /etc',
   duration: 'use a duration, e.g. 2h',
@@ -263,7 +264,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   timezone: 'use a name, e.g. Europe/Berlin',
   uplink: 'use e.g. 1.1.1.1:443',
   url: 'use e.g. https://cloud.lan',
-}
+})
 
 function listed(names: readonly string[]): string {
   return `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`

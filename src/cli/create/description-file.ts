@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {dictionary} from '../../domain/dictionary.js'
 import type {Values} from '../../config/format/parse-checked.js'
 import {problemsFailure} from '../../config/problem.js'
 import type {Failure} from '../../domain/failure.js'
@@ -9,7 +10,7 @@ import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 
 /** Boolean words whose meaning depends on the YAML version. */
-const WORDS: Readonly<Record<string, boolean>> = {yes: true, on: true, true: true, no: false, off: false, false: false}
+const WORDS = dictionary<boolean>({yes: true, on: true, true: true, no: false, off: false, false: false})
 
 const text = z.string().check(z.minLength(1))
 const count = z.pipe(
@@ -48,12 +49,12 @@ export const specField = {
 }
 
 /** How to write keys that accept several forms. */
-const REMEDIES: Readonly<Record<string, string>> = {
+const REMEDIES = dictionary<string>({
   memory: 'write MiB as a number, or a size like 4GiB',
   swap: 'write MiB as a number, or a size like 512MiB, or 0 for none',
   balloon: 'write MiB as a number, a size like 1GiB, or off',
   diskSize: 'write GiB as a number, or a size like 40GiB',
-}
+})
 
 type Shape = Readonly<Record<string, z.ZodMiniType>>
 

@@ -1,8 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
-import {isMap, isNode, isPair, LineCounter, parseAllDocuments, visit, type Document} from 'yaml'
+import {isAlias, isMap, isNode, isPair, isScalar, LineCounter, parseAllDocuments, visit, type Document} from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
 import type {$ZodIssue} from 'zod/v4/core'
 
+import {dictionary} from '../../domain/dictionary.js'
 import {closest} from '../../domain/text/suggest.js'
 import type {Finding} from './cross-checks.js'
 import type {Problem} from '../problem.js'
@@ -44,18 +45,16 @@ export function parseEach<T>(
   const lines = new LineCounter()
   const parsed = parseAllDocuments(text, {lineCounter: lines, merge: true, prettyErrors: false})
   const documents = 'empty' in parsed ? [] : parsed
-  const syntax = documents.flatMap(({errors}) =>
-    errors.map((error): Problem => {
-      const {col, line} = lines.linePos(error.pos[0])
-      return {file, line, column: col, message: `is not valid YAML: ${error.message}`, remedy: 'fix the syntax'}
-    }),
-  )
-  if (syntax.length > 0) return err(syntax)
+  const problemAt = ({message, offset, remedy}: SyntaxProblem): Problem => {
+    const {col, line} = lines.linePos(offset)
+    return {file, line, column: col, message, remedy}
+  }
+  const syntax = documents.flatMap((document) => syntaxProblems(document))
+  if (syntax.length > 0) return err(syntax.map(problemAt))
   const [, second] = documents
   if (!several && second !== undefined) {
-    const {col, line} = lines.linePos(second.range[0])
     const remedy = 'use a separate file for each document'
-    return err([{file, line, column: col, message: 'contains a second document', remedy}])
+    return err([problemAt({offset: second.range[0], message: 'contains a second document', remedy})])
   }
 
   const problems: Problem[] = []
@@ -63,7 +62,8 @@ export function parseEach<T>(
   let isList = false
   for (const document of documents) {
     const read = valuesIn(document, form, several)
-    if (read.isErr()) return err([{file, message: read.error, remedy: 'write it without aliases'}])
+    if (read.isErr())
+      return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
     for (const {at, value} of read.value) {
       isList ||= at.length > 0
       const checked = form.schema.safeParse(value)
@@ -84,6 +84,45 @@ export function parseEach<T>(
   return empty.success
     ? ok({values: [empty.data], several: false})
     : err([{file, message: 'is empty', remedy: 'fill it'}])
+}
+
+interface SyntaxProblem {
+  /** Position in the text, in characters. */
+  readonly offset: number
+  readonly message: string
+  readonly remedy: string
+}
+
+/** Far more levels than any real file has, and far fewer than overflow the stack. A map counts as two. */
+const MAX_DEPTH = 100
+
+/** Finds everything that keeps a document from being a finite tree of plain values, which all later checks assume. */
+function syntaxProblems(document: Document): SyntaxProblem[] {
+  const problems = document.errors.map(({message, pos}) => ({
+    offset: pos[0],
+    message: `is not valid YAML: ${message}`,
+    remedy: 'fix the syntax',
+  }))
+  if (problems.length > 0) return problems
+
+  visit(document, {
+    Node(role, node, ancestors) {
+      const report = (message: string, remedy: string): symbol => {
+        problems.push({offset: node.range?.[0] ?? 0, message, remedy})
+        return visit.SKIP
+      }
+
+      if (ancestors.length > MAX_DEPTH) return report('is nested too deeply', 'use fewer levels')
+      const target = isAlias(node) ? node.resolve(document) : node
+      if (target === undefined)
+        return report('has an alias without an anchor', 'define &name before *name, or quote the text')
+      if (ancestors.includes(target)) return report('has an alias inside its own anchor', 'remove the alias')
+      if (role === 'key' && !isScalar(target))
+        return report('has a list or a map as a key', 'use a name, or quote the text')
+      return undefined
+    },
+  })
+  return problems
 }
 
 function valuesIn(
@@ -164,14 +203,14 @@ function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
   )
 }
 
-const NAMES: Readonly<Record<string, string>> = {
+const NAMES = dictionary<string>({
   array: 'a list',
   int: 'a whole number',
   number: 'a whole number',
   object: 'a map of keys',
   record: 'a map of keys',
   string: 'a text',
-}
+})
 
 /** Position of a finding: its key, or the closest parent that exists. */
 function locate(finding: Finding, document: Document, lines: LineCounter, file: string): Problem {

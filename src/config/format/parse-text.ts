@@ -1,5 +1,6 @@
 import type {Result} from 'neverthrow'
 
+import {dictionary} from '../../domain/dictionary.js'
 import {crossChecks} from './cross-checks.js'
 import type {FileSettings} from '../configuration.js'
 import {parseChecked} from './parse-checked.js'
@@ -20,7 +21,7 @@ export function parseText(text: string, folders: Folders): Result<FileSettings, 
 
 const HOST_REMEDY = 'use a name or an address, e.g. pve1.lan'
 
-const REMEDIES: Readonly<Record<string, string>> = {
+const REMEDIES = dictionary<string>({
   memory: 'use a number (MiB), or a size, e.g. 4GiB',
   diskSize: 'use a number (GiB), or a size, e.g. 40GiB',
   endpoints: 'use a list of URLs, e.g. [https://pve1.lan:8006]',
@@ -30,4 +31,4 @@ const REMEDIES: Readonly<Record<string, string>> = {
   'ssh.user': 'use a user name, e.g. root',
   osType: 'use an OS type of Proxmox VE, e.g. l26 for Linux',
   firmware: 'use bios or uefi',
-}
+})

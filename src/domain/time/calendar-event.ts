@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 
 /** A parsed `schedule` of Proxmox VE. Each set contains the matching values; an absent set matches all values. */
 export interface CalendarEvent {
@@ -14,7 +15,7 @@ export interface CalendarEvent {
 
 const WEEKDAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday']
 
-const SPECIALS: Readonly<Record<string, string>> = {
+const SPECIALS = dictionary<string>({
   minutely: '*:*:00',
   hourly: '*:00:00',
   daily: '00:00:00',
@@ -25,7 +26,7 @@ const SPECIALS: Readonly<Record<string, string>> = {
   'semi-annually': '*-1,7-1 00:00:00',
   yearly: '*-1-1 00:00:00',
   annually: '*-1-1 00:00:00',
-}
+})
 
 interface Bounds {
   readonly low: number

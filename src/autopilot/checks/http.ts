@@ -1,6 +1,7 @@
-import type {ClientRequest, IncomingMessage} from 'node:http'
+import type {IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 import * as z from 'zod/mini'
+import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {count, described, flag, text, webAddress} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
@@ -10,7 +11,10 @@ import {lookupOf, words} from './socket.js'
 const settings = {
   url: webAddress,
   expected_status: z.optional(
-    described(z.union([z.int(), z.array(z.int()).check(z.minLength(1))]), 'By default all below 400.'),
+    described(
+      z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
+      'Accepted status codes; by default, all below 400. Redirects on the same host are followed, unless one of these codes is a redirect.',
+    ),
   ),
   contains: z.optional(described(text, 'Text that must be in the answer.')),
   json: z.optional(
@@ -24,7 +28,7 @@ const settings = {
 }
 export type HttpCheck = CheckWith<typeof settings>
 
-const MOST_BYTES = 2 ** 20
+const MAX_BODY_BYTES = 2 ** 20
 const DAY_MS = 86_400_000
 
 const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
@@ -41,42 +45,62 @@ export const http: CheckKind = {
   inside,
 }
 
+const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
+
 async function find(check: HttpCheck, {signal}: CheckMeans): Promise<Problem> {
+  const chain = new RedirectChain(check.url)
+  const original = chain.url
+  const describe = (problem: Problem): Problem => {
+    const {host, pathname, protocol} = chain.url
+    // The query may hold a token.
+    const target = `${protocol}//${host}${pathname}`.slice(0, 200)
+    const subject = chain.url === original ? host : `${original.host} redirects to ${target}, which`
+    return problem && `${subject} ${problem}`
+  }
+
+  for (;;) {
+    const response = await get(chain, check, signal)
+    if (response instanceof Error) return describe(words(response))
+    try {
+      const expiry = certificateProblem(check, response)
+      if (expiry !== undefined) return describe(expiry)
+      const step = followsRedirects(check) ? chain.follow(response) : 'final'
+      if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
+      if (step === 'final') return describe(await responseProblem(check, response))
+    } finally {
+      response.destroy()
+    }
+  }
+}
+
+async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal): Promise<Error | IncomingMessage> {
   const lookup = await lookupOf(hostOf(check), signal)
-  const {host, protocol} = new URL(check.url)
-  const {request} =
-    protocol === 'https:'
+  const client =
+    chain.url.protocol === 'https:'
       ? await import('node:https')
       : // eslint-disable-next-line boundaries/dependencies -- loaded by a check alone, long after the start
         await import('node:http')
-  return new Promise((resolve, reject) => {
-    const headers = {accept: '*/*', 'user-agent': 'homelab'}
-    const options = {agent: false, headers, rejectUnauthorized: check.verify_ssl !== false, signal, ...lookup}
-    const sent: ClientRequest = request(check.url, options, (answer) => {
-      void judged(check, answer)
-        .then((problem) => resolve(problem && `${host} ${problem}`), reject)
-        .finally(() => sent.destroy())
-    })
-    sent.on('error', (error) => resolve(`${host} ${words(error)}`))
-    sent.end()
-  })
+  const headers = {accept: '*/*', 'user-agent': 'homelab', ...chain.headers}
+  const options = {agent: false, headers, rejectUnauthorized: check.verify_ssl !== false, signal, ...lookup}
+  return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
 }
 
-async function judged(check: HttpCheck, answer: IncomingMessage): Promise<Problem> {
-  const {certificate_days: certificateDays, contains, expected_status: expected, json} = check
-  const status = answer.statusCode ?? 0
-  if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
-  if (certificateDays !== undefined && 'getPeerCertificate' in answer.socket) {
-    const days = (Date.parse((answer.socket as TLSSocket).getPeerCertificate().valid_to) - Date.now()) / DAY_MS
-    if (days < certificateDays) return `has a certificate that expires in ${Math.floor(days)} days`
-  }
+function certificateProblem({certificate_days: minDays}: HttpCheck, {socket}: IncomingMessage): Problem {
+  if (minDays === undefined || !('getPeerCertificate' in socket)) return undefined
+  const days = (Date.parse((socket as TLSSocket).getPeerCertificate().valid_to) - Date.now()) / DAY_MS
+  return days < minDays ? `has a certificate that expires in ${Math.floor(days)} days` : undefined
+}
 
+async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<Problem> {
+  const {contains, expected_status: expected, json} = check
+  const status = response.statusCode ?? 0
+  if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
   if (contains === undefined && json === undefined) return undefined
   let text = ''
   try {
-    for await (const part of answer.setEncoding('utf8')) {
+    for await (const part of response.setEncoding('utf8')) {
       text += part
-      if (text.length > MOST_BYTES) break
+      if (text.length > MAX_BODY_BYTES) break
     }
   } catch (error) {
     return words(error as Error)
@@ -117,18 +141,11 @@ function shown(value: unknown): string {
 }
 
 function inside(check: HttpCheck): InsideCheck {
-  const {certificate_days: certificateDays, contains, expected_status: expected, json, timeoutMs, url} = check
+  const {certificate_days: certificateDays, contains, expected_status: expected, json, url} = check
   const {port, protocol} = new URL(url)
   const secure = protocol === 'https:'
   const host = hostOf(check)
   const number = port === '' ? (secure ? 443 : 80) : Number(port)
-  const options = [
-    ...['--silent', '--show-error', '--max-time', String(Math.ceil(timeoutMs / 1000))],
-    // Requests the URL by its real host name, which the certificate contains, but resolves it to the guest itself.
-    ...['--resolve', `${host}:${number}:127.0.0.1`, '--noproxy', '*'],
-    ...(check.verify_ssl === false ? ['--insecure'] : []),
-    ...['--write-out', '\n%{http_code}'],
-  ]
   const accepted = expected === undefined ? '1??|2??|3??' : [expected].flat().join('|')
   const body = [
     ...(contains === undefined ? [] : [contains]),
@@ -149,11 +166,45 @@ function inside(check: HttpCheck): InsideCheck {
     name: url,
     script: [
       `command -v curl >/dev/null || { echo '${CANNOT_CHECK}curl is not installed'; exit; }`,
-      `answer=$(${shellLine(['curl', ...options, url])} 2>&1) || { printf '%s\\n' "$answer" | tail -n 1; exit; }`,
-      `status=$(printf '%s' "$answer" | tail -n 1)`,
+      ...curlScript(check),
       `case "$status" in ${accepted}) ;; *) echo "answers $status"; exit ;; esac`,
       ...wanted,
       ...days,
     ].join('\n'),
   }
+}
+
+/** Shell lines that request the URL from the guest itself and set `$answer` and `$status`. Redirects work as in `find`. */
+function curlScript(check: HttpCheck): string[] {
+  const {hostname} = new URL(check.url)
+  const curl = shellLine([
+    'curl',
+    '--silent',
+    '--show-error',
+    '--globoff',
+    '--max-time',
+    String(Math.ceil(check.timeoutMs / 1000)),
+    // The certificate contains the real host name, so only the connection is diverted.
+    '--connect-to',
+    '::127.0.0.1:',
+    '--noproxy',
+    '*',
+    ...(check.verify_ssl === false ? ['--insecure'] : []),
+    '--write-out',
+    String.raw`\n%{http_code} %{redirect_url}`,
+  ])
+  return [
+    `url=${shellWord(check.url)} host=${shellWord(hostname)} redirects=0`,
+    `jar=$(mktemp) && trap 'rm -f "$jar"' EXIT`,
+    'while :; do',
+    `  answer=$(${curl} --cookie "$jar" --cookie-jar "$jar" --url "$url" 2>&1) || { printf '%s\\n' "$answer" | grep -o 'curl: .*' || echo 'curl failed'; exit; }`,
+    `  last=$(printf '%s' "$answer" | tail -n 1)`,
+    '  status=${last%% *} url=${last#* }',
+    ...(followsRedirects(check) ? [] : ['  break']),
+    '  authority=${url#*://} && authority=${authority%%[/?#]*}',
+    '  case ${url%%:*}:${authority##*@}: in http:"$host":* | https:"$host":*) ;; *) break ;; esac',
+    `  [ $((redirects += 1)) -le ${MAX_REDIRECTS} ] || { echo 'redirects more than ${MAX_REDIRECTS} times'; exit; }`,
+    'done',
+    `answer=$(printf '%s' "$answer" | sed '$d')`,
+  ]
 }

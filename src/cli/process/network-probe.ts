@@ -1,5 +1,6 @@
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {NetworkProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
+import {MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
 
 /** Descriptions of socket errors. */
@@ -25,31 +26,31 @@ export const networkProbe: NetworkProbe = {
   },
 
   async http(url, {anyCertificate, ...limits}) {
-    const {protocol, host} = new URL(url)
-    const request = protocol === 'https:' ? (await import('node:https')).request : await plainRequest()
+    const chain = new RedirectChain(url)
+    const {host} = chain.url
+    // eslint-disable-next-line boundaries/dependencies -- loaded by a probe alone, long after the start
+    const [http, https] = await Promise.all([import('node:http'), import('node:https')])
     return settle(limits, host, (signal, done) => {
-      const sent: ClientRequest = request(
-        url,
-        {agent: false, headers: {accept: '*/*'}, signal, ...(anyCertificate && {rejectUnauthorized: false})},
-        (reply) => done(verdictOf(url, reply)),
-      )
-      sent.once('error', (error) => done(refusal(host, error)))
-      sent.end()
-      return () => sent.destroy()
+      let request: ClientRequest
+      const send = (): void => {
+        const client = chain.url.protocol === 'https:' ? https : http
+        const headers = {accept: '*/*', ...chain.headers}
+        const options = {agent: false, headers, signal, ...(anyCertificate && {rejectUnauthorized: false})}
+        request = client.get(chain.url, options, onResponse).on('error', (error) => done(refusal(host, error)))
+      }
+      const onResponse = (response: IncomingMessage): void => {
+        const status = response.statusCode ?? 0
+        const step = chain.follow(response)
+        response.destroy()
+        if (step === 'followed') send()
+        else if (step === 'loop') done({ok: false, seen: `${url} redirects more than ${MAX_REDIRECTS} times`})
+        else done({ok: status > 0 && status < 400, seen: `${url} answers ${status}`})
+      }
+
+      send()
+      return () => request.destroy()
     })
   },
-}
-
-async function plainRequest(): Promise<typeof import('node:http').request> {
-  // eslint-disable-next-line boundaries/dependencies -- loaded by a probe alone, long after the start
-  const http = await import('node:http')
-  return http.request
-}
-
-function verdictOf(url: string, reply: IncomingMessage): ProbeResult {
-  reply.resume()
-  const status = reply.statusCode ?? 0
-  return {ok: status > 0 && status < 400, seen: `${url} answers ${status}`}
 }
 
 /** One attempt, ended by its outcome, its time, or Ctrl-C; nothing of it stays behind. */

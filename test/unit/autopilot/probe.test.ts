@@ -16,6 +16,7 @@ import {lookupWith} from '../../../src/autopilot/programs/lookup.js'
 import {probe} from '../../../src/autopilot/checks/probe.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {makeCertificate} from '../../../src/simulator/http/certificate.js'
+import {REDIRECT_CASES, redirectingServer} from '../../helpers/redirect-cases.js'
 
 const LIMIT = {timeoutMs: 10_000}
 const programs = new Programs(process.env)
@@ -52,6 +53,31 @@ describe('probe', () => {
     expect(await check(200, {json: {installed: true, 'data.state': 'ready'}})).to.equal(undefined)
     expect(await check(200, {json: {installed: 'true'}})).to.equal(`${host} answers with installed: true`)
     expect(await check(200, {json: {'data.none.x': 1}})).to.equal(`${host} answers with data.none.x: nothing`)
+  })
+
+  for (const {path: urlPath, problem, settings, title} of REDIRECT_CASES) {
+    it(`in an HTTP check, ${title}`, async () => {
+      const url = `http://127.0.0.1:${await listen(redirectingServer())}${urlPath}`
+      const found = await run({...LIMIT, type: 'http', url, ...settings})
+      expect(found?.slice(problem === undefined ? 0 : -problem.length)).to.equal(problem)
+    })
+  }
+
+  it('an HTTP check names the target of a redirect without its query', async () => {
+    const host = `127.0.0.1:${await listen(redirectingServer())}`
+    expect(await run({...LIMIT, type: 'http', url: `http://${host}/to-error`})).to.equal(
+      `${host} redirects to http://${host}/error, which answers 502`,
+    )
+  })
+
+  it('an HTTP check verifies the certificate after a redirect to HTTPS', async () => {
+    const certificate = await makeCertificate('127.0.0.1')
+    const securePort = await listen(https.createServer(certificate, (_, response) => response.end()))
+    const location = `https://127.0.0.1:${securePort}/`
+    const port = await listen(http.createServer((_, response) => response.writeHead(308, {location}).end()))
+    const check = {...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/`} as const
+    expect(await run(check)).to.contain('verify_ssl: false')
+    expect(await run({...check, verify_ssl: false})).to.equal(undefined)
   })
 
   it('an answer that is too deep to be written out is a problem like others', async () => {

@@ -1,0 +1,59 @@
+/** Browsers give up after 20 redirects. Longer chains than this are loops in practice. */
+export const MAX_REDIRECTS = 10
+
+/** True for the status codes that a browser follows (RFC 9110, section 15.4). */
+export function isRedirect(status: number): boolean {
+  return [301, 302, 303, 307, 308].includes(status)
+}
+
+export interface HttpResponseHead {
+  readonly statusCode?: number | undefined
+  readonly headers: {readonly location?: string | undefined; readonly 'set-cookie'?: readonly string[] | undefined}
+}
+
+/**
+ * Tracks the redirects of one HTTP check. The scheme and the port may change, but not the host: a redirect to another
+ * host, such as a single sign-on page, says nothing about the service, and would let a server choose what we connect to.
+ */
+export class RedirectChain {
+  #url: URL
+  #redirects = 0
+  /** Some applications set a session cookie and redirect until it comes back. */
+  readonly #cookies = new Map<string, string>()
+
+  constructor(url: string) {
+    this.#url = new URL(url)
+  }
+
+  /** The URL to request next. */
+  get url(): URL {
+    return this.#url
+  }
+
+  /** The headers to add to the next request. */
+  get headers(): {readonly cookie?: string} {
+    return this.#cookies.size === 0 ? {} : {cookie: [...this.#cookies.values()].join('; ')}
+  }
+
+  /** Moves on to the target of a redirect. Returns `final` if the response is not a redirect on the same host. */
+  follow({headers, statusCode = 0}: HttpResponseHead): 'final' | 'followed' | 'loop' {
+    const {location} = headers
+    if (!isRedirect(statusCode) || location === undefined || !URL.canParse(location, this.#url.href)) return 'final'
+    const target = new URL(location, this.#url)
+    if (target.hostname !== this.#url.hostname || !/^https?:$/.test(target.protocol)) return 'final'
+    if (++this.#redirects > MAX_REDIRECTS) return 'loop'
+
+    if (target.origin === this.#url.origin) {
+      target.username = this.#url.username
+      target.password = this.#url.password
+    }
+
+    for (const cookie of headers['set-cookie'] ?? []) {
+      const [pair = ''] = cookie.split(';')
+      this.#cookies.set(pair.replace(/=.*/, ''), pair)
+    }
+
+    this.#url = target
+    return 'followed'
+  }
+}

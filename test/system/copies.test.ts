@@ -328,8 +328,12 @@ describe('copies', function () {
     lab.configure([lab.usb])
     await lab.run('backup', 'run')
     const places: unknown[] = []
-    for (let round = 1; round <= 4; round++)
+    for (let round = 1; round <= 4; round++) {
+      const planned = JSON.stringify((await lab.run('restore-test', 'photos', '--dry-run')).result)
       places.push((await lab.run('restore-test', 'photos')).result.results[0].place)
+      expect(planned.includes('"place":"usb"'), `plan of test ${round}`).to.equal(places.at(-1) === 'usb')
+    }
+
     expect(places).to.deep.equal([undefined, undefined, undefined, 'usb'])
     const [copy] = fs.readdirSync(lab.at('usb/photos')).filter((name) => name.endsWith('.zst'))
     fs.truncateSync(lab.at(`usb/photos/${copy}`), 1000)

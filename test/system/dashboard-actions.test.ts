@@ -16,6 +16,13 @@ interface Visit {
   readonly body?: Readonly<Record<string, string>>
 }
 
+/** Returns the values that a browser would submit for the form on a page. */
+function formIn(page: string): Record<string, string> {
+  const inputs = page.matchAll(/<input (?:type="hidden" )?name="(\w+)" value="([^"]*)"/g)
+  const selects = page.matchAll(/<select name="(\w+)".*?<option value="([^"]*)" selected/g)
+  return Object.fromEntries([...inputs, ...selects].map(([, name, value]) => [name, value]))
+}
+
 describe('actions of the dashboard', () => {
   const children: ChildProcess[] = []
   let lab: UpdateLab
@@ -106,13 +113,27 @@ describe('actions of the dashboard', () => {
       }
     })
 
+  for (const action of ACTIONS)
+    it(`refuses to ${action} if the form does not name the current plan`, async () => {
+      const before = await effects()
+      for (const digest of [{}, {digest: 'of-another-plan'}]) {
+        const body = {key: site.key, answer: 'db', ...digest}
+        const {page, status} = await site.visit(`/services/db/do/${action}`, sent({body}))
+        expect(status).to.equal(409)
+        expect(page).to.contain('the plan changed')
+      }
+
+      expect(await effects()).to.deep.equal(before)
+    })
+
   it('begins each of them, also when somebody presses the button twice', async () => {
     for (const action of ACTIONS) {
       const before = await effects()
       const path = `/services/db/do/${action}`
-      const plan = await site.visit(path)
+      const plan = await site.visit(`${path}?for=2`)
       expect(plan.page, action).to.contain('homelab autopilot ')
-      const answers = await Promise.all([site.visit(path, sent()), site.visit(path, sent())])
+      const form = sent({body: {...formIn(plan.page), answer: 'db'}})
+      const answers = await Promise.all([site.visit(path, form), site.visit(path, form)])
       expect(
         answers.map(({status}) => status),
         action,
@@ -120,8 +141,9 @@ describe('actions of the dashboard', () => {
       expect(await effects(), action).not.to.deep.equal(before)
       expect(answers[1]?.location).to.equal(answers[0]?.location)
       // Only one run at a time can work on a service.
-      while (JSON.parse((await site.visit('/api/v1/services/db')).page).run !== undefined)
+      while ((await site.visit('/api/v1/runs')).page.includes('"active":true'))
         await new Promise((resolve) => void setTimeout(resolve, 50))
+      expect((await site.visit(path, form)).location, action).to.equal(answers[0]?.location)
     }
   })
 
@@ -133,9 +155,10 @@ describe('actions of the dashboard', () => {
   it('overwrites nothing before its name was typed', async () => {
     const path = '/services/db/do/restore-in-place'
     const before = await effects()
-    const {location, status} = await site.visit(path, sent({body: {key: site.key, answer: 'git'}}))
-    expect([status, location.split('?')[0]]).to.deep.equal([303, path])
-    expect((await site.visit(location)).page).to.contain('This was not the name')
+    const form = formIn((await site.visit(path)).page)
+    const {page, status} = await site.visit(path, sent({body: {...form, answer: 'git'}}))
+    expect(status).to.equal(409)
+    expect(page).to.contain('the name was wrong')
     expect((await effects())[0]).to.equal(before[0])
   })
 })

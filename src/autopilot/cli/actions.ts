@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
 
-import type {Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
-import {BackupCheck} from '../backup/check.js'
 import {BackupRuns} from '../backup/runs.js'
 import type {Action} from '../dashboard/site.js'
+import {RestoreTests} from '../restore-tests/runs.js'
 import {RollbackRuns} from '../runs/rollbacks.js'
 import {kindOf} from '../services/list.js'
 import {Updaters} from '../services/updaters.js'
@@ -69,9 +69,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     'restore-test': {
       ...{label: 'Test a restore', fits: isBackedUp},
       ...run('restore-test', ['restore-test'], async (service, autopilot) =>
-        (await autopilot.part(BackupCheck).choose(service)).map(({id}) =>
-          testPreviewText({service: service.name, backup: id}),
-        ),
+        (await autopilot.part(RestoreTests).preview(service)).map((preview) => testPreviewText(preview)),
       ),
     },
     update: {
@@ -98,9 +96,12 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     stop: {label: 'Stop', ...power('stop')},
     mute: {
       ...{label: 'Mute', fits: () => true},
-      async plan({name}, {for: wanted}) {
+      async plan({name}, {for: wanted = ''}) {
         const {state, timing} = installed
-        const [value, words] = MUTES.find(([one]) => one === wanted) ?? MUTES[0]
+        const choice = MUTES.find(([hours]) => hours === wanted)
+        if (choice === undefined)
+          return fail('usage', `cannot mute ${name} for "${wanted}"`, {hint: 'Choose a duration from the list'})
+        const [value, words] = choice
         const flags = value === '' ? [] : value === 'off' ? ['--off'] : ['--for', `${value}h`]
         return ok({
           text:

@@ -8,7 +8,7 @@ import type {CopyResult} from '../copies/runs.js'
 import {upgradedText, type UpgradedNode} from '../nodes/runs.js'
 import type {Restored} from '../backup/restore-runs.js'
 import {restoredText} from '../../cli/backup/restore-text.js'
-import type {RestoreTestResult} from '../restore-tests/runs.js'
+import type {RestoreTestResult, TestPreview} from '../restore-tests/runs.js'
 import type {PowerResult} from '../runs/power.js'
 import type {Rollback} from '../runs/rollbacks.js'
 import type {UpdateResult} from '../runs/updates.js'
@@ -95,8 +95,8 @@ export function backupPreviewText({delete: expired, destination, service}: Backu
 }
 
 /** Describes a planned test for `restore-test --dry-run`. */
-export function testPreviewText({backup, service}: {readonly backup: string; readonly service: string}): string {
-  return `would test the restore of ${service} from ${backup}`
+export function testPreviewText({backup, place, service}: TestPreview): string {
+  return `would test the restore of ${service} from ${backup}${place === undefined ? '' : ` in ${place}`}`
 }
 
 export function rollbackText(service: string, {time}: WayBack): string {

@@ -1,3 +1,4 @@
+import {createHmac} from 'node:crypto'
 import type {Context, Hono} from 'hono'
 import type {JSX} from 'hono/jsx/jsx-runtime'
 import type {ContentfulStatusCode} from 'hono/utils/http-status'
@@ -5,14 +6,16 @@ import type {Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
+import type {ServiceSettings} from '../settings/settings.js'
 import {ActionPage, pathOf} from './pages/action.js'
+import {formOf} from './request.js'
 import type {Action, ActionPlan, Site} from './site.js'
 
 type Answer = Response | Promise<Response>
 export type Show = (c: Context, page: JSX.Element, status?: ContentfulStatusCode) => Answer
 
 export interface Pages {
-  readonly site: Pick<Site, 'actions'>
+  readonly site: Pick<Site, 'access' | 'actions'>
   readonly show: Show
   readonly problem: (c: Context, failed: Failure) => Answer
 }
@@ -23,52 +26,83 @@ export function actionsFor(
   {actions}: Pages['site'],
   name: string,
 ): readonly (readonly [string, string])[] {
-  const service = services.find((one) => one.name === name)
+  const service = services.find((candidate) => candidate.name === name)
   return Object.entries(actions).flatMap(([action, {fits, label}]) =>
     service !== undefined && fits(service) ? [[action, label]] : [],
   )
 }
 
-/** Adds a page for each action: GET shows its plan, POST begins it. */
-export function addActions(app: Hono, autopilot: Autopilot, {problem, show, site: {actions}}: Pages): void {
-  const planned = async (
-    c: Context,
-    chosen: Readonly<Record<string, string>>,
-  ): Promise<Result<{readonly action: Action; readonly plan: ActionPlan}, Failure>> => {
+/** The plan of an action for the selected values. */
+interface Planned {
+  readonly action: Action
+  readonly plan: ActionPlan
+  /** Equal for two plans only if they do the same. */
+  readonly digest: string
+}
+
+const MAX_REMEMBERED = 100
+const WRONG_NAME = 'Nothing was started, because the name was wrong.'
+const CHANGED_PLAN =
+  'Nothing was started, because the plan changed after it was shown. Review the plan above and confirm again.'
+
+/**
+ * Adds a page for each action: GET shows its plan, and POST starts it. The form sends the digest of the plan that it showed. If
+ * the submitted values now lead to a different plan, nothing is started, and that plan is shown with status 409.
+ */
+export function addActions(app: Hono, autopilot: Autopilot, {problem, show, site: {access, actions}}: Pages): void {
+  /** The page that each recently confirmed form led to. A second click goes there too, although the run has changed the plan. */
+  const started = new Map<string, string>()
+
+  const planned = async (c: Context, chosen: Readonly<Record<string, string>>): Promise<Result<Planned, Failure>> => {
     const [name = '', wanted = ''] = [c.req.param('name'), c.req.param('action')]
-    const service = autopilot.settings.services.find((one) => one.name === name)
+    const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return fail('not-found', `service "${name}" not found`)
     const action = Object.hasOwn(actions, wanted) ? actions[wanted] : undefined
-    if (action?.fits(service) !== true) return fail('not-found', `there is nothing like that to do with ${name}`)
-    return (await action.plan(service, chosen)).map((plan) => ({action, plan}))
+    if (action?.fits(service) !== true) return fail('not-found', `${name} has no action "${wanted}"`)
+    const plan = await action.plan(service, chosen)
+    return plan.map((found) => ({action, plan: found, digest: digestOf(found, service, access.token)}))
   }
 
-  app.get('/services/:name/do/:action', async (c) => {
-    const {again, ...chosen} = c.req.query()
-    const service = c.req.param('name')
-    return (await planned(c, chosen)).match(
-      ({action, plan}) => {
-        const path = pathOf(service, 'do', c.req.param('action'))
-        const wrong = again === undefined ? undefined : 'This was not the name.'
-        return show(c, <ActionPage action={action} path={path} plan={plan} problem={wrong} service={service} />)
-      },
+  const showPlan = (c: Context, found: Planned, refusal?: string): Answer => {
+    const service = c.req.param('name') ?? ''
+    const page = <ActionPage {...found} path={actionPath(c)} refusal={refusal} service={service} />
+    return show(c, page, refusal === undefined ? 200 : 409)
+  }
+
+  app.get('/services/:name/do/:action', async (c) =>
+    (await planned(c, c.req.query())).match(
+      (found) => showPlan(c, found),
       (failed) => problem(c, failed),
-    )
-  })
+    ),
+  )
 
   app.post('/services/:name/do/:action', async (c) => {
-    const sent = Object.entries(await c.req.parseBody()).filter(
-      (field): field is [string, string] => typeof field[1] === 'string' && field[0] !== 'key',
-    )
-    const {answer, ...chosen} = Object.fromEntries(sent)
+    const form = await formOf(c)
+    const {answer, digest, form: formId, key: _, preview, ...chosen} = form
+    if (preview !== undefined) return c.redirect(`${actionPath(c)}?${new URLSearchParams(chosen)}`, 303)
     const found = await planned(c, chosen)
+    const submission = JSON.stringify([actionPath(c), form])
+    const earlier = started.get(submission)
+    if (earlier !== undefined) return c.redirect(earlier, 303)
     if (found.isErr()) return problem(c, found.error)
     const {plan} = found.value
-    if (plan.answer !== undefined && answer?.trim() !== plan.answer)
-      return c.redirect(`${c.req.path}?${new URLSearchParams({...chosen, again: ''})}`, 303)
-    return plan.begin().match(
-      (run) => c.redirect(run === undefined ? pathOf(c.req.param('name')) : `/runs/${run}`, 303),
-      (failed) => problem(c, failed),
-    )
+    if (digest !== found.value.digest) return showPlan(c, found.value, CHANGED_PLAN)
+    if (plan.answer !== undefined && answer?.trim() !== plan.answer) return showPlan(c, found.value, WRONG_NAME)
+    const run = plan.begin()
+    if (run.isErr()) return problem(c, run.error)
+    const next = run.value === undefined ? pathOf(c.req.param('name')) : `/runs/${run.value}`
+    if (formId !== undefined) started.set(submission, next)
+    for (const old of [...started.keys()].slice(0, -MAX_REMEMBERED)) started.delete(old)
+    return c.redirect(next, 303)
   })
+}
+
+const actionPath = (c: Context): string => pathOf(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
+
+/** Covers the plan and the service that it acts on. The hash is keyed, because the settings of a service can contain secrets. */
+function digestOf(plan: ActionPlan, service: ServiceSettings, token: string): string {
+  // Figures in warnings, such as the free memory of a node, change all the time and would make a confirmation impossible.
+  const warnings = plan.warnings?.map((warning) => warning.replaceAll(/[\d.]+/g, ''))
+  const content = JSON.stringify([service, plan.text, plan.command, plan.answer, warnings])
+  return createHmac('sha256', token).update(`plan ${content}`).digest('base64url')
 }

@@ -1,5 +1,4 @@
 import {Hono, type Context} from 'hono'
-import {bodyLimit} from 'hono/body-limit'
 import {etag} from 'hono/etag'
 import {streamSSE} from 'hono/streaming'
 import type {Result} from 'neverthrow'
@@ -29,8 +28,8 @@ import {ServicePage} from './pages/service.js'
 import {ServicesPage} from './pages/services.js'
 import {StoragePage} from './pages/storage.js'
 import {refuse, statusOf} from './refuse.js'
+import {receive} from './request.js'
 
-const MOST_BYTES = 64 * 1024
 const HEARTBEAT_MS = 15_000
 const MOST_SENT = 200
 const ICON =
@@ -62,12 +61,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   }
 
   const app = new Hono()
-  app.use(
-    bodyLimit({
-      maxSize: MOST_BYTES,
-      onError: (c) => c.text('the request is too large', 413),
-    }),
-  )
+  app.use(receive())
   app.on(['GET', 'POST'], ['/push/:secret', '/push/:secret/:fail{fail}'], (c) =>
     pushed.report(c.req.param('secret'), c.req.param('fail') === undefined)
       ? c.text('ok')
@@ -125,13 +119,8 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   addActions(app, autopilot, {site, show, problem})
   if (!site.access.isReadOnly) addFiles(app, autopilot, {show, problem, clock})
   app.get('/runs', (c) => show(c, <RunsPage runs={facts.runs()} next={facts.next()} clock={clock()} />))
-  app.post('/runs', async (c) => {
-    const {kind, service} = await c.req.parseBody({all: true})
-    const services = [service ?? []].flat().filter((name) => typeof name === 'string')
-    return answer(c, site.start(typeof kind === 'string' ? kind : 'backup', services), (run) =>
-      c.redirect(`/runs/${run}`, 303),
-    )
-  })
+  // Other kinds of runs need a confirmed plan, so this form can only back up.
+  app.post('/runs', (c) => answer(c, site.start('backup', []), (run) => c.redirect(`/runs/${run}`, 303)))
   app.get('/runs/:run', (c) =>
     answer(c, facts.run(c.req.param('run')), (run) => show(c, <RunPage run={run} clock={clock()} />)),
   )

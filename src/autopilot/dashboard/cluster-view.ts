@@ -5,6 +5,8 @@ import {ClusterWatch, type ClusterFacts} from '../monitoring/cluster-health.js'
 import type {Autopilot} from '../autopilot.js'
 
 const FRESH_MS = 60_000
+/** Older facts are not shown while new ones are read. */
+const MAX_AGE_MS = 3 * FRESH_MS
 /** Maximum time that a page waits for the cluster. */
 const PATIENCE_MS = 300
 
@@ -16,8 +18,10 @@ export class ClusterView {
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  async latest(): Promise<{readonly facts?: ClusterFacts; readonly problem?: string}> {
+  /** Returns recent facts, or why the cluster cannot be read. Returns neither if it has not answered within `patienceMs`. */
+  async latest(patienceMs = PATIENCE_MS): Promise<{readonly facts?: ClusterFacts; readonly problem?: string}> {
     const now = this.autopilot.timing.now()
+    if (this.#asked !== undefined && now - this.#asked.at >= MAX_AGE_MS) this.#facts = undefined
     if (this.#asked === undefined || now - this.#asked.at >= FRESH_MS)
       this.#asked = {
         at: now,
@@ -25,7 +29,7 @@ export class ClusterView {
       }
     if (this.#facts === undefined && this.#problem === undefined) {
       let timer: NodeJS.Timeout | undefined
-      const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, PATIENCE_MS)))
+      const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, patienceMs)))
       await Promise.race([this.#asked.answer, late])
       clearTimeout(timer)
     }
@@ -34,7 +38,7 @@ export class ClusterView {
   }
 
   private take(read: Result<ClusterFacts, Failure>): void {
-    this.#facts = read.unwrapOr(this.#facts)
+    this.#facts = read.unwrapOr(undefined)
     this.#problem = read.isErr() ? read.error.message : undefined
   }
 }

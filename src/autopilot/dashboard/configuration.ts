@@ -1,16 +1,36 @@
 import {Document, isCollection, visit} from 'yaml'
 
+import {withoutLogin} from '../backup/restic/repository.js'
 import {kindOf} from '../checks/probe.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../settings/notification.js'
-import type {AutopilotSettings, ServiceChecks, ServiceSettings} from '../settings/settings.js'
+import type {
+  AutopilotSettings,
+  BackupSettings,
+  Channel,
+  CopyPlace,
+  HypervisorLogin,
+  MonitoringSettings,
+  RestoreTestSettings,
+  ServiceChecks,
+  ServiceSettings,
+} from '../settings/settings.js'
+import type {Drill} from '../settings/drill.js'
+import type {HealthCheck} from '../settings/health-check.js'
+import type {UpdateSchedule, UpdateSettings} from '../settings/update.js'
+import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import type {RemoteHost} from '../programs/program.js'
 
+const MINUTE_MS = 60_000
+const HIDDEN = '(hidden)'
+
+/** Shows that a secret is set. */
+const hidden = (secret: unknown): string | undefined => (secret === undefined ? undefined : HIDDEN)
 const time = (ms: number): string => formatDuration(ms / 1000)
 
 /** Returns the settings as YAML, without those that are not set. */
 export function configurationText(settings: AutopilotSettings): string {
-  const document = new Document(configurationOf(settings), {keepUndefined: false})
+  const document = new Document(configurationOf(settings), {aliasDuplicateObjects: false, keepUndefined: false})
   visit(document, {
     Pair: (_, {value}) => (isCollection(value) && value.items.length === 0 ? visit.REMOVE : undefined),
     Seq(_, node) {
@@ -21,31 +41,121 @@ export function configurationText(settings: AutopilotSettings): string {
 }
 
 /**
- * Converts the settings to the keys of the autopilot file. Only the settings listed here are shown, so that no secrets, URLs of
- * channels or arguments of commands appear.
+ * Fails the type check if a destructuring has left a setting out. Each setting must be shown or hidden explicitly: a new one can
+ * neither be missing from the page nor reveal a secret by default.
  */
+function assertComplete(_rest: Readonly<Record<string, never>>): void {}
+
+/** Converts the settings to the keys of the config file, without secrets, URLs of channels and arguments of commands. */
 function configurationOf(settings: AutopilotSettings): object {
-  const {backup, channels, context, cooldownMs, login, monitoring, services, timeZone} = settings
-  const {compression, retention, root, schedule, server, storage} = backup
-  const keep = Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])
-  const checks = new Map(monitoring.services.map((one) => [one.name, one]))
+  const {backup, channels, context, cooldownMs, copies, dashboardUrl, drills, environment, ...more} = settings
+  const {except, guests, heartbeat, login, monitoring, programMs, restoreTests, services, ...others} = more
+  // The page shows the file name and the warnings above the settings.
+  const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...rest} = others
+  assertComplete(rest)
+  const checks = new Map(monitoring.services.map((service) => [service.name, service]))
   return {
-    hypervisor: login === undefined ? {context: context ?? 'current'} : {host: login.endpoints.join(', ')},
+    hypervisor: login === undefined ? {context: context ?? 'current'} : loginOf(login),
     timezone: timeZone,
+    environment,
+    program_timeout: time(programMs),
+    state_dir: stateDir,
     backup: {
-      ...{schedule, storage, root, compression, backend: backup.backend},
-      ...{proxmox_backup_server: server, retention: Object.fromEntries(keep)},
+      ...storageOf(backup),
+      copies: copies.map((copy) => copyOf(copy)),
+      restore_testing: restoreTestsOf(restoreTests),
     },
-    monitoring: {
-      ...{interval: time(monitoring.intervalMs), alert_cooldown: time(cooldownMs)},
-      ...{failure_threshold: monitoring.failureThreshold, success_threshold: monitoring.successThreshold},
-      maintenance: monitoring.maintenance.map(({durationMs, schedule: start, services: about}) => ({
-        ...{schedule: start, duration: time(durationMs), services: about},
-      })),
-    },
-    notifications: channels.map(({name, on, type}) => ({name, type, on: groupOf(on) ?? [...on]})),
-    services: services.map((service) => configurationOfService(service, checks.get(service.name))),
+    monitoring: {...monitoringOf(monitoring), alert_cooldown: time(cooldownMs)},
+    // The path of a heartbeat URL is its key.
+    heartbeat: heartbeat && `${URL.parse(heartbeat)?.origin ?? ''}/${HIDDEN}`,
+    dashboard: dashboardUrl && {url: withoutLogin(dashboardUrl)},
+    updates: updatesOf(updates),
+    notifications: channels.map((channel) => channelOf(channel)),
+    guests: guests && 'all',
+    except,
+    services: [
+      ...services.map((service) => serviceOf(service, checks.get(service.name))),
+      ...skipped.map(({name, type, vmid}) => ({name, type, vmid, enabled: false})),
+    ],
+    drills: drills.map((drill) => drillOf(drill)),
   }
+}
+
+function loginOf({endpoints, password, username, ...rest}: HypervisorLogin): object {
+  assertComplete(rest)
+  return {host: endpoints.map((endpoint) => withoutLogin(endpoint)).join(', '), username, password: hidden(password)}
+}
+
+function storageOf(backup: BackupSettings): object {
+  const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
+  const {retention, root, schedule, server, storage, variables, ...rest} = more
+  assertComplete(rest)
+  const isDirect = path !== undefined || Object.keys(nodePaths).length > 0
+  return {
+    schedule,
+    storage,
+    root,
+    backend,
+    // The address of a remote repository can contain credentials anywhere, so only its protocol is shown.
+    repository: repository?.replace(/:.*/s, `:${HIDDEN}`),
+    repository_password: hidden(repositoryPassword),
+    environment_file: hidden(variables),
+    compression,
+    compression_level: compressionLevel,
+    proxmox_backup_server: server,
+    direct_storage: isDirect ? {path, node_paths: nodePaths} : undefined,
+    retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),
+  }
+}
+
+function copyOf(copy: CopyPlace): object {
+  const {backup, bytesPerSecond, isSynced, location, name, prune, schedule, services, ...rest} = copy
+  assertComplete(rest)
+  const rate = bytesPerSecond && formatSize(bytesPerSecond)
+  return {name, services, ...storageOf(backup), schedule, rate, prune, place: location, sync_job: isSynced}
+}
+
+function restoreTestsOf(tests: RestoreTestSettings): object {
+  const {delayMs, keep, onFailure, onSuccess, perRound, schedule, storage, targetMs, vmids, ...rest} = tests
+  assertComplete(rest)
+  return {
+    schedule,
+    random_services: perRound,
+    vmid_range: `${vmids.first}-${vmids.last}`,
+    storage,
+    rto_target_minutes: targetMs && targetMs / MINUTE_MS,
+    cleanup_after_test: !keep,
+    cleanup_delay_minutes: delayMs / MINUTE_MS,
+    notifications: {on_success: onSuccess, on_failure: onFailure},
+  }
+}
+
+function monitoringOf(monitoring: MonitoringSettings): object {
+  // `cluster` has no key in the config file, and the checks are shown with their services.
+  const {cluster: _cluster, services: _services, ...shown} = monitoring
+  const {failureThreshold, intervalMs, maintenance, successThreshold, uplink, ...rest} = shown
+  assertComplete(rest)
+  return {
+    interval: time(intervalMs),
+    failure_threshold: failureThreshold,
+    success_threshold: successThreshold,
+    uplink: uplink.map((check) => targetOf(check)),
+    maintenance: maintenance.map(({durationMs, ...window}) => ({...window, duration: time(durationMs)})),
+  }
+}
+
+function updatesOf({keepMs, mode, schedule, windowMs, ...rest}: UpdateSchedule): object {
+  assertComplete(rest)
+  return {mode, schedule, window: time(windowMs), keep_snapshot: time(keepMs)}
+}
+
+function channelOf({name, on, plugin, type}: Channel): object {
+  return {name, type, plugin: plugin?.name, on: groupOf(on) ?? [...on]}
+}
+
+function drillOf({name, steps, targetMs, ...rest}: Drill): object {
+  assertComplete(rest)
+  return {name, target: targetMs && time(targetMs), steps}
 }
 
 /** Returns the name of an event group (`failure`, `success` or `all`) that equals these events. */
@@ -56,16 +166,58 @@ function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
   })
 }
 
-function configurationOfService(service: ServiceSettings, health: ServiceChecks | undefined): object {
-  const {backup, compose, exclude, host, name, paths, plugin, storage, type, update, vmid} = service
+function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined): object {
+  const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, ...more} = service
+  // `guestName` and `isGone` come from the cluster, not from the config file.
+  const {guestName: _name, isGone: _isGone, restoreTest, sqlite, storage, type, unit, update, vmid, ...rest} = more
+  assertComplete(rest)
   return {
-    ...{name, type, vmid, backup, storage, host: host && destinationOf(host)},
-    ...{compose, plugin: plugin?.name, backup_paths: paths, exclude, depends_on: health?.dependsOn},
-    update: update && {strategy: update.strategy},
-    health_checks: health?.checks.map((check) => ({type: check.type, target: kindOf(check).targetOf(check)})),
-    external_url: health?.external && kindOf(health.external).targetOf(health.external),
+    name,
+    type,
+    vmid,
+    backup,
+    storage,
+    host: host && destinationOf(host),
+    compose,
+    domain,
+    unit,
+    plugin: plugin?.name,
+    backup_paths: paths,
+    exclude,
+    sqlite,
+    pre: hidden(pre),
+    post: hidden(post),
+    command_timeout: commandMs && time(commandMs),
+    depends_on: health?.dependsOn,
+    update: update && updateOf(update),
+    health_checks: health?.checks.map((check) => checkOf(check)),
+    external_url: health?.external && targetOf(health.external),
+    restore_testing:
+      restoreTest === undefined
+        ? {enabled: false}
+        : {priority: restoreTest.priority, health_checks: restoreTest.checks?.map((check) => checkOf(check))},
   }
 }
+
+function updateOf(update: UpdateSettings): object {
+  const {host, restart, snapshot, strategy} = update
+  return {
+    strategy,
+    ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
+    ...(strategy === 'plugin' && {plugin: update.plugin.name}),
+    host: host && destinationOf(host),
+    snapshot,
+    restart,
+  }
+}
+
+const targetOf = (check: HealthCheck): string | undefined => kindOf(check).targetOf(check)
+
+const checkOf = (check: HealthCheck): object => ({
+  type: check.type,
+  target: targetOf(check),
+  timeout: time(check.timeoutMs),
+})
 
 const destinationOf = ({destination, port}: RemoteHost): string =>
   port === undefined ? destination : `${destination}:${port}`

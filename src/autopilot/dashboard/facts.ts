@@ -4,6 +4,8 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../runs/history.js'
+import {currentHealth} from '../monitoring/current-health.js'
+import type {Health} from '../settings/health.js'
 import {healthRows, type HealthRow} from '../monitoring/health-rows.js'
 import {isOfService, monitored} from '../settings/monitored.js'
 import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../backup/status.js'
@@ -96,10 +98,10 @@ export class Facts {
    * @param name return only this service
    */
   services(name?: string): ServiceRow[] {
-    const {health, state, timing} = this.autopilot
+    const {state, timing} = this.autopilot
     const services = this.autopilot.settings.services.filter((one) => name === undefined || one.name === name)
     const settings = {...this.autopilot.settings, services}
-    const checked = health.last()
+    const checked = this.health()
     const rows = new Map(healthRows([...checked.values()], this.uptime()).map((row) => [row.name, row]))
     const busy = state.busy()
     return serviceStatus(settings, state, timing.now(), checked)
@@ -122,8 +124,8 @@ export class Facts {
 
   /** Returns the health of everything that is not a service: nodes, storages, connections and channels. */
   surroundings(): HealthRow[] {
-    const {health, state} = this.autopilot
-    const others = [...health.last().values()].filter((one) => !isOfService(one))
+    const {state} = this.autopilot
+    const others = [...this.health().values()].filter((one) => !isOfService(one))
     // Problems that are found in other ways than by checks.
     const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
     const problems = found.map(({name, turns}): HealthRow => {
@@ -196,6 +198,11 @@ export class Facts {
       if (run === undefined) return err(failure('not-found', `run "${id}" not found`))
       return ok({...runRow(run), active: state.activeRuns().has(id), steps})
     })
+  }
+
+  private health(): Map<string, Health> {
+    const {health, settings, timing} = this.autopilot
+    return currentHealth(health.last().values(), settings.monitoring, timing.now())
   }
 
   /** Returns the uptime in the last 30 days. It is cached for a minute, in which it hardly changes. */

@@ -7,6 +7,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {Access} from './site.js'
 import {LOGIN_STYLE, LoginPage} from './pages/login.js'
 import {refuse} from './refuse.js'
+import {formOf} from './request.js'
 
 const SESSION_SECONDS = 30 * 86_400
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD'])
@@ -85,9 +86,9 @@ export function guard(access: Access, now: () => number): MiddlewareHandler {
     const isLogin = c.req.path === '/login' && c.req.method === 'POST'
     if (isChange && isReadOnly && !isLogin)
       return refuse(c, failure('permission', 'this dashboard only shows: it was started with --read-only'))
-    const typed = isLogin ? (await c.req.parseBody().catch(() => ({token: ''}))).token : undefined
+    const typed = isLogin ? ((await formOf(c))['token'] ?? '') : undefined
     const offered = typed ?? (c.req.method === 'GET' ? c.req.query('token') : undefined)
-    if (typeof offered === 'string' && isSame(offered.trim(), token)) {
+    if (offered !== undefined && isSame(offered.trim(), token)) {
       startSession()
       return c.redirect(c.req.path === '/login' ? '/' : c.req.path, 303)
     }
@@ -114,8 +115,8 @@ export function guard(access: Access, now: () => number): MiddlewareHandler {
 }
 
 async function hasKey(c: Context, expected: string): Promise<boolean> {
-  const {key} = await c.req.parseBody().catch(() => ({key: ''}))
-  return typeof key === 'string' && isSame(key, expected)
+  const {key = ''} = await formOf(c)
+  return isSame(key, expected)
 }
 
 function addressOf(c: Context): {readonly host: string; readonly hostname: string; readonly port: string} {

@@ -8,6 +8,8 @@ import {Outbox} from '../channels/outbox.js'
 
 const DAY_SECONDS = 86_400
 const ALL = -1
+/** Time to wait for the cluster. Prometheus gives up after 10 seconds by default. */
+const PATIENCE_MS = 5000
 const OUTCOMES = ['ok', 'failed', 'open'] as const
 /** Default metrics that are omitted, because they are gauges with names of counters (`_total`). */
 const MISNAMED = ['handles', 'requests', 'resources'].map((what) => `nodejs_active_${what}_total`)
@@ -48,7 +50,7 @@ export class Metrics {
 
   private async gauges(): Promise<readonly (readonly [name: string, help: string, samples: readonly Sample[]])[]> {
     const services = this.facts.services().map((row) => ({...row, labels: {service: row.name}}))
-    const storages = ((await this.cluster.latest()).facts?.storages ?? []).map((one) => ({
+    const storages = ((await this.cluster.latest(PATIENCE_MS)).facts?.storages ?? []).map((one) => ({
       ...one,
       labels: {storage: one.storage, node: one.shared ? '' : one.node},
     }))
@@ -57,7 +59,7 @@ export class Metrics {
     return [
       [
         'service_up',
-        '1 if the last check of the service succeeded, else 0.',
+        '1 if the last check of the service succeeded and is recent, else 0.',
         services.map(({health, labels}) => [labels, health === undefined ? undefined : Number(health === 'up')]),
       ],
       [

@@ -34,7 +34,7 @@ export interface Action {
 }
 
 export interface ActionPlan {
-  /** What it will do, as the command says it. */
+  /** What it will do, as the command says it. A confirmation is refused if this text or `command` has changed. */
   readonly text: string
   readonly warnings?: readonly string[]
   /** The command that does the same. */

@@ -66,7 +66,7 @@ export function autopilotSettings(
   const backup = backupOf(raw.backup ?? {}, reading)
   return {
     file: reading.file,
-    ...defined({context: hypervisor?.context, login, stateDir: raw.state_dir}),
+    ...defined({context: hypervisor?.context, login, stateDir: raw.state_dir, except: raw.except}),
     timeZone: raw.timezone ?? reading.timeZone,
     environment: raw.environment ?? [],
     programMs: msOf(raw.program_timeout, 12 * HOUR_MS),

@@ -4,6 +4,7 @@ import {fullStorages} from '../../domain/doctor/storage-rules.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {Observation} from '../settings/health.js'
 import {monitored, silenceOf, type Monitored} from '../settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
@@ -39,6 +40,7 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
         ...nodes.map(({node, status}): ClusterObservation => ({
           ...{...monitored('node', node), event: 'node_down', dependsOn: [API, QUORUM]},
           ...(status === 'offline' && {problem: `${node} is offline`}),
+          ...(status === 'unknown' && {problem: `${CANNOT_CHECK}${node} does not report its status`}),
         })),
         ...nodes
           .filter(({status}) => status === 'online')

@@ -30,7 +30,9 @@ const ORDER: readonly HealthRow['state'][] = [
 export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<string, number>): HealthRow[] {
   return checked
     .map(({cause, kind, name, problem, responseMs, since, state}): HealthRow => ({
-      ...{name, state: state !== 'up' && SPACE.has(kind) ? 'warning' : state, since: new Date(since).toISOString()},
+      name,
+      state: SPACE.has(kind) && state !== 'up' && state !== 'unknown' ? 'warning' : state,
+      since: new Date(since).toISOString(),
       ...defined({problem, cause: cause?.name, responseMs, uptime: uptime.get(name)}),
     }))
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))

@@ -10,7 +10,7 @@ import {
   type HealthRules,
   type Observation,
 } from '../settings/health.js'
-import {isOfService, monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
+import {CLUSTER, isOfService, monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
 import type {NotificationEvent} from '../settings/notification.js'
 import {isGuestService} from '../services/list.js'
 import {guestSelector, type ServiceChecks} from '../settings/settings.js'
@@ -29,7 +29,6 @@ import {doesAnswer, lackOfRoom} from '../state/backup-folder.js'
 import {Outbox} from '../channels/outbox.js'
 
 const UPLINK = monitored('internet')
-const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
 
 const RETRY_MS = 2000
 const UNTIL_OFF_MS = 10 * 60_000

@@ -34,6 +34,8 @@ export interface RestoreTestResult {
   readonly warnings?: readonly string[]
 }
 
+export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
+
 export type TestPhase = 'boot' | 'check' | 'choose' | 'cleanup' | 'isolate' | 'restore' | 'start'
 
 /** One in this number of tests starts from a copy in another place. */
@@ -103,14 +105,20 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     return this.test(run, service, options)
   }
 
+  /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
+  async preview(service: ServiceSettings): Promise<Result<TestPreview, Failure>> {
+    // A test is recorded before it chooses its backup, so it counts itself.
+    const backup = await this.backupToTest(service, this.recordedTests(service) + 1)
+    return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
+  }
+
   /** Tests the newest backup of a service. Drills use this as well. */
   async test(
     run: string,
     service: ServiceSettings,
     {onNote, onPhase, signal}: Pick<RunOptions, 'onNote' | 'onPhase' | 'signal'>,
   ): Promise<Result<RestoreTestResult, Failure>> {
-    const copy = await this.copyToTest(service)
-    const backup = copy === undefined ? await new BackupCheck(this.autopilot).choose(service) : ok(copy)
+    const backup = await this.backupToTest(service, this.recordedTests(service))
     if (backup.isErr()) return err(inPhase('choose', backup.error))
     const {id, place, state} = backup.value
     // The files of others may be good, but that does not say anything about this service.
@@ -144,10 +152,18 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     })
   }
 
+  private recordedTests({name}: ServiceSettings): number {
+    return this.autopilot.state.rounds(this.kind).of.get(name)?.length ?? 0
+  }
+
+  private async backupToTest(service: ServiceSettings, tests: number): Promise<Result<FoundBackup, Failure>> {
+    const copy = await this.copyToTest(service, tests)
+    return copy === undefined ? new BackupCheck(this.autopilot).choose(service) : ok(copy)
+  }
+
   /** Returns a copy for every fourth test of a service, each time from the next place. Archives of guests are not sent back for this. */
-  private async copyToTest(service: ServiceSettings): Promise<FoundBackup | undefined> {
-    const {settings, state} = this.autopilot
-    const tests = state.rounds(this.kind).of.get(service.name)?.length ?? 0
+  private async copyToTest(service: ServiceSettings, tests: number): Promise<FoundBackup | undefined> {
+    const {settings} = this.autopilot
     const targets = copyTargets({...settings, services: [service]}, ({place}) => {
       const isOnStorage = place.backup.root === undefined && place.backup.repository === undefined
       return !isGuestService(service) || isOnStorage

@@ -6,7 +6,7 @@ import {momentsIn} from '../../domain/time/zone.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
-import {failureText, ServiceRuns, type Notice, type RunOptions} from './service-runs.js'
+import {failureText, ServiceRuns, type Notice, type RunOptions, type RunResult} from './service-runs.js'
 
 export interface Return {
   /** `rolledBack` is recorded so that a continued run does not roll back twice, which would delete newer data of the service. */
@@ -93,6 +93,13 @@ export class RollbackRuns extends CheckedChanges<Rollback> {
           })
         : ok(newest),
     )
+  }
+
+  /** Rolls a service back to the confirmed state, even if a later update has saved a newer one since. */
+  returnTo(service: ServiceSettings, wayBack: WayBack, options: RunOptions): Promise<RunResult<Rollback>> {
+    const run = this.plan([service])
+    this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack} satisfies Return)
+    return this.carryOut(run, [service], options)
   }
 
   protected notice(result: Result<Rollback, Failure>): Notice {

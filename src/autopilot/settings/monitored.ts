@@ -29,6 +29,9 @@ export const monitored = (kind: MonitoredKind, key = ''): Monitored => ({kind, k
 /** Locked while nodes are upgraded one after the other. */
 export const ALL_NODES = 'the nodes'
 
+/** The kinds that are observed by reading the state of the cluster. */
+export const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
+
 /** What runs out of space. */
 export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'storage'])
 

@@ -187,6 +187,8 @@ export interface AutopilotSettings {
   readonly dashboardUrl?: string
   /** Set if all guests of the cluster are services, with those that the file lists itself, and those that it leaves out. */
   readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
+  /** The names, VMIDs and selectors of `except`, as they are written in the config file. */
+  readonly except?: readonly (number | string)[]
   readonly services: readonly ServiceSettings[]
   /** Services with `enabled: false`. */
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]

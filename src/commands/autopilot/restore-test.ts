@@ -1,6 +1,5 @@
 import {dryRunFlag} from '../../cli/flags.js'
 import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {BackupCheck} from '../../autopilot/backup/check.js'
 import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run-words.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
@@ -19,14 +18,7 @@ export default class AutopilotRestoreTest extends AutopilotCommand {
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)
     const services = argv.length === 0 ? tests.choose() : await this.services(argv as string[])
-    if (flags['dry-run']) {
-      const backups = new BackupCheck(autopilot)
-      return this.preview(
-        services,
-        async (service) => (await backups.choose(service)).map(({id}) => ({service: service.name, backup: id})),
-        testPreviewText,
-      )
-    }
+    if (flags['dry-run']) return this.preview(services, (service) => tests.preview(service), testPreviewText)
 
     for (const guest of await this.unwrap(tests.sweepFor(services))) this.note(sweptText(guest))
     return this.report(autopilot, services.length, RESTORE_TESTS, (onDone, onPhase) =>

@@ -26,7 +26,7 @@ export default class AutopilotRollback extends AutopilotCommand {
     const wayBack = await this.unwrap(runs.find(service!, updater))
     await confirm(this, `${rollbackText(args.service, wayBack)}?`, flags)
     return this.report(autopilot, 1, ROLLBACKS, (onDone) =>
-      runs.start([service!], {parallel: 1, signal: this.signal, onDone}),
+      runs.returnTo(service!, wayBack, {parallel: 1, signal: this.signal, onDone}),
     )
   }
 }

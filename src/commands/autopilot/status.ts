@@ -5,6 +5,7 @@ import {MOST_CHANGED_BYTES} from '../../autopilot/backup/restic/store.js'
 import {kitReminders} from '../../autopilot/copies/passwords.js'
 import {CopyRuns} from '../../autopilot/copies/runs.js'
 import {Survival, type Survivor} from '../../autopilot/copies/survival.js'
+import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {copyTargets} from '../../autopilot/settings/copy.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
@@ -17,7 +18,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override summary =
     'Show the last check and the last verified backup of each service; exit 10 if one has a problem.'
   static override description =
-    'Looks at the backups where they are stored; what cannot be looked at is unknown, and needs attention, too. Health is that of the last check.'
+    'Looks at the backups where they are stored; what cannot be looked at is unknown, and needs attention, too. Health is that of the last check; a success that is no longer recent is unknown.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
@@ -56,7 +57,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     for (const reminder of await kitReminders(autopilot)) this.note(reminder)
     for (const reminder of autopilot.part(CopyRuns).reminders(copies)) this.note(reminder)
     await this.deliver(autopilot)
-    const all = serviceStatus(settings, state, timing.now(), health.last())
+    const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
+    const all = serviceStatus(settings, state, timing.now(), checked)
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     const isOne = args.service !== undefined

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import net, {type AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
+import sinon from 'sinon'
 
 import {namesOf, readToken} from '../../../src/autopilot/cli/serve.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
@@ -43,6 +44,60 @@ describe('autopilot serve', () => {
   }
   let ended: Promise<RunOutcome>
   let stop: () => void
+
+  it('logs nothing about malformed requests without a token', async () => {
+    const form = 'Content-Type: application/x-www-form-urlencoded\r\n'
+    const endings = [
+      '\r\n',
+      'Cookie: homelab-80=%E0%A4%A; =; "\xFF\r\nAuthorization: Bearer \xFF\r\n\r\n',
+      'Cookie: homelab-80=%E0%A4%A; =; "\xFF\r\n\r\n',
+      `${form}Content-Length: 8\r\n\r\ntoken=%E`,
+      `${form}Content-Length: 100\r\n\r\ntoken=aborted`,
+      `${form}Transfer-Encoding: chunked\r\n\r\n5\r\nab`,
+      `${form}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n`,
+      `${form}Transfer-Encoding: chunked\r\n\r\nzz\r\n`,
+      'Content-Type: multipart/form-data; boundary=x\r\nContent-Length: 5\r\n\r\n--x\r\n',
+    ]
+    const targets = [
+      '/',
+      '/login',
+      '/push/%E0%A4%A',
+      '/api/v1/runs',
+      '/%00%0d%0a?token=%',
+      '//[',
+      '*',
+      'http://a:b@localhost/',
+    ]
+    const requests = ['GET', 'HEAD', 'POST', 'TRACE'].flatMap((method) => [
+      ...targets.flatMap((target) =>
+        endings.map(
+          (ending) => `${method} ${target} HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost\r\n${ending}`,
+        ),
+      ),
+      ...['', '[', 'a:b@localhost', 'localhost:99999', 'a b', '\xFF', '%', 'xn--', '1.2.3.4.5'].map(
+        (host) => `${method} /login HTTP/1.1\r\nHost: ${host}\r\n\r\n`,
+      ),
+    ])
+    // The HTTP library writes to the console, not to the log of the command.
+    const logged = [sinon.stub(console, 'error'), sinon.stub(console, 'info')]
+    try {
+      const {exitCode, stderr} = await serve(async (lines) => {
+        const url = new URL(/http:\S+/.exec(lines)![0])
+        for (const request of requests) {
+          const socket = net.connect(Number(url.port), url.hostname).on('error', () => {})
+          socket.resume().end(request, 'latin1')
+          await new Promise((resolve) => socket.on('close', resolve))
+        }
+
+        expect((await fetch(url.origin)).status).to.equal(401)
+      })
+      expect(stderr.split('\n').filter((line) => line.includes('dashboard:'))).to.deep.equal([])
+      expect(logged.flatMap((stub) => stub.args)).to.deep.equal([])
+      expect(exitCode).to.equal(0)
+    } finally {
+      for (const stub of logged) stub.restore()
+    }
+  })
 
   it('prints an address with a token that stays the same, and ends with 0', async () => {
     const tokens: string[] = []

@@ -1,4 +1,7 @@
 import {expect} from 'chai'
+import {ok} from 'neverthrow'
+import sinon from 'sinon'
+import {RollbackRuns} from '../../../src/autopilot/runs/rollbacks.js'
 import {interruptedUpdate} from '../../helpers/interrupted-update.js'
 import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/update-lab.js'
 
@@ -46,6 +49,20 @@ describe('autopilot update', () => {
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
     expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state of \d{4}-[\d: -]+\n$/)
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
+  })
+
+  it('rolls back to the confirmed snapshot, even if a newer one has appeared since the question', async () => {
+    const vmid = lab.configure(GOOD)
+    await lab.run('update')
+    const [confirmed] = lab.snapshotsOf(vmid)
+    const find = sinon.stub(RollbackRuns.prototype, 'find').callThrough()
+    find.onSecondCall().resolves(ok({id: 'newer', run: 'later', time: lab.now}))
+    try {
+      const {result} = await lab.run('rollback', 'db', '--yes')
+      expect(result.results[0].wayBack).to.equal(confirmed)
+    } finally {
+      find.restore()
+    }
   })
 
   it('takes a snapshot before a plugin updates a guest from outside, and returns to it', async () => {

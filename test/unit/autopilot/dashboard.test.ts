@@ -24,6 +24,9 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {newChannel} from '../../../src/autopilot/channels/kind.js'
 import {ntfy} from '../../../src/autopilot/channels/ntfy.js'
+import type {Reading} from '../../../src/autopilot/file/reading.js'
+import {autopilotSchema, keysAt, type RawCommon} from '../../../src/autopilot/file/schema.js'
+import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 import {BackupCheck} from '../../../src/autopilot/backup/check.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
@@ -500,6 +503,71 @@ describe('dashboard', () => {
     const page = await read('/configuration')
     expect(page).to.contain('https://db.lan/state').and.contain('psql').and.contain('phone')
     expect(page).not.to.contain('secret-')
+  })
+
+  it('shows every section of the config file on the Configuration page, without secrets', async () => {
+    const file: RawCommon = {
+      hypervisor: {host: 'pve1', username: 'root@pam', password: 'secret-1'} as RawCommon['hypervisor'],
+      timezone: 'UTC',
+      environment: ['PGHOST'],
+      program_timeout: '3h',
+      state_dir: '/var/lib/lab',
+      backup: {
+        root: '/backups',
+        copies: [{name: 'attic', repository: 'rest:https://ann:secret-2@attic.lan/', rate: '5MiB'}],
+        restore_testing: {schedule: 'sun 05:00'},
+      },
+      monitoring: {interval: '2m'},
+      heartbeat: 'https://hc.example/secret-3',
+      dashboard: {url: 'https://ann:secret-4@lab.lan'},
+      updates: {mode: 'apply'},
+      notifications: [{type: 'ntfy', url: 'https://ntfy.example/secret-5'}],
+      guests: 'all',
+      except: ['tag=test'],
+      services: [
+        {name: 'wiki', type: 'generic', pre: 'dump -p secret-6', update: {strategy: 'script', command: 'up secret-7'}},
+        {name: 'retired', type: 'vm', enabled: false},
+      ],
+      drills: [{name: 'fire'}],
+    }
+    const sections = keysAt(autopilotSchema, []).filter((key) => key !== 'global')
+    expect(file).to.have.all.keys(sections)
+    const settings = autopilotSettings(file, [], {file: 'a.yaml', timeZone: 'UTC', env: {}} as Reading)
+    app = dashboard(new StubAutopilot({settings, state, health}), site)
+    const page = await read('/configuration')
+    expect([...page.matchAll(/<b>(\w+):<\/b>/g)].map(([, key]) => key)).to.have.members(sections)
+    for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired']) expect(page).to.contain(value)
+    expect(page).not.to.contain('secret-')
+  })
+
+  it('shows nothing as up that the last reading of the cluster had no data for', async () => {
+    observe(monitored('capacity', 'pve3'), {checkedAt: NOW - 60_000})
+    observe(monitored('capacity', 'pve1'))
+    observe(monitored('api'))
+    observe(monitored('node', 'pve3'), {state: 'down', problem: 'pve3 is offline'})
+    expect(await read('/'))
+      .to.contain('capacity of pve1 up')
+      .and.contain('capacity of pve3 unknown')
+      .and.contain('no current data: pve3 is offline')
+  })
+
+  it('stops showing a service as up when its last check is no longer recent', async () => {
+    observe(monitored('service', 'db'), {checkedAt: NOW - DAY_MS})
+    observe(monitored('internet'), {checkedAt: NOW - DAY_MS})
+    expect(JSON.parse(await read('/api/v1/services/db'))).to.include({health: 'unknown'})
+    expect(await read('/metrics')).to.contain('homelab_service_up{service="db"} 0')
+    expect(await read('/')).not.to.contain('internet connection')
+  })
+
+  it('drops the figures of nodes and storages when the cluster stops answering', async () => {
+    expect(await read('/metrics')).to.contain('homelab_storage_used_bytes')
+    autopilot.with(ClusterWatch, {read: async () => err(failure('unreachable', 'no route'))})
+    ;(autopilot.timing as FakeClock).advance(60_000)
+    await read('/')
+    expect(await read('/'))
+      .to.contain('no route')
+      .and.not.contain('CPU 50')
+    expect(await read('/metrics')).not.to.contain('homelab_storage_used_bytes')
   })
 
   it('keeps mistakes of the program for its log', async () => {

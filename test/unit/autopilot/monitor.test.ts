@@ -179,6 +179,12 @@ describe('monitoring', () => {
     expect(lab.health.last().get('web')?.problem).to.equal('the state of web is unknown')
   })
 
+  it('does not count a node as up that does not report its status', async () => {
+    lab.set(() => ({nodes: [{node: 'pve1', status: 'unknown'}]}))
+    lab.settings = {...lab.settings, cluster: true}
+    expect(await lab.check()).to.include({'node pve1': 'unknown'})
+  })
+
   it('looks after the cluster alone where there are no services', async () => {
     expect(await lab.check()).to.deep.equal({})
     lab.settings = {...lab.settings, cluster: true}

@@ -1,5 +1,6 @@
 import {Charts} from './charts.js'
 import {patch} from './patch.js'
+import {followChoices} from './plan.js'
 
 /** Changes within this time are shown together. */
 const PAUSE_MS = 200
@@ -42,4 +43,7 @@ function keepFresh(): void {
   void charts.show()
 }
 
-keepFresh()
+// The page of an action is not refreshed automatically: its plan must not change between reading and confirming it.
+const action = document.querySelector<HTMLFormElement>('form.action')
+if (action === null) keepFresh()
+else followChoices(action)

@@ -1,3 +1,4 @@
+import {randomUUID} from 'node:crypto'
 import {useContext} from 'hono/jsx'
 import type {Action, ActionPlan, Field} from '../site.js'
 import {Form, FormKey} from './form.js'
@@ -30,58 +31,75 @@ interface ActionProps {
   /** Address of this page. */
   readonly path: string
   readonly plan: ActionPlan
-  /** Why it has not begun. */
-  readonly problem?: string | undefined
+  /** Identifies the plan, so that the server starts no other. */
+  readonly digest: string
+  /** Why the last confirmation was refused. */
+  readonly refusal?: string | undefined
 }
 
-/** Shows what an action will do, and begins it. */
-export function ActionPage({
-  action: {label},
-  path,
-  plan: {answer, command, fields = [], text, warnings = []},
-  problem,
-  service,
-}: ActionProps) {
-  const values = Object.fromEntries(fields.map(({name, value}) => [name, value]))
+/** Shows the choices, the plan and the confirmation of an action in one form. `client/plan.ts` updates the plan when a choice changes. */
+export function ActionPage({action: {label}, digest, path, plan, refusal, service}: ActionProps) {
+  const {answer, fields = []} = plan
+  const isReadOnly = useContext(FormKey) === undefined
   return (
     <Page title={`${label}: ${service}`} section="/">
       <h1>
         {label}: <a href={pathOf(service)}>{service}</a>
       </h1>
-      {fields.length > 0 && (
-        <form class="choices" action={path}>
-          {fields.map((field) => (
-            <Choice {...field} />
-          ))}
-          <button type="submit" class="quiet">
-            Show what it does
-          </button>
-        </form>
-      )}
+      {isReadOnly && <Plan {...plan} />}
+      <Form class="action" action={path} values={{form: randomUUID()}}>
+        {fields.length > 0 && (
+          <div class="choices">
+            {fields.map((field) => (
+              <Choice {...field} />
+            ))}
+          </div>
+        )}
+        <div data-plan>
+          <input type="hidden" name="digest" value={digest} />
+          <Plan {...plan} />
+          <div class="choices">
+            {answer !== undefined && (
+              <label>
+                <span>
+                  Data is lost. To confirm, type <b>{answer}</b>
+                </span>
+                <input name="answer" autocomplete="off" required />
+              </label>
+            )}
+            {/* The Enter key presses the first button. */}
+            <button type="submit" data-confirm>
+              {label}
+            </button>
+            {fields.length > 0 && (
+              <button type="submit" class="quiet" name="preview" formnovalidate>
+                Show what it does
+              </button>
+            )}
+          </div>
+          {refusal !== undefined && (
+            <p class="problem" role="alert">
+              {refusal}
+            </p>
+          )}
+        </div>
+        <p class="problem" role="alert" data-plan-problem hidden />
+      </Form>
+    </Page>
+  )
+}
+
+function Plan({command, text, warnings = []}: ActionPlan) {
+  return (
+    <div aria-live="polite">
       <pre class="plan">{text}</pre>
       {warnings.map((warning) => (
         <p class="problem">{warning}</p>
       ))}
-      <Form class="choices" action={path} values={values}>
-        {answer !== undefined && (
-          <label>
-            <span>
-              Data is lost. To confirm, type <b>{answer}</b>
-            </span>
-            <input name="answer" autocomplete="off" required />
-          </label>
-        )}
-        {problem !== undefined && (
-          <p class="problem" role="alert">
-            {problem}
-          </p>
-        )}
-        <button type="submit">{label}</button>
-      </Form>
       <p class="quiet">
         The command that does the same: <code>{command}</code>
       </p>
-    </Page>
+    </div>
   )
 }
 
@@ -90,9 +108,9 @@ function Choice({label, name, options, value}: Field) {
     <label>
       {label}
       {options === undefined ? (
-        <input name={name} value={value} />
+        <input name={name} value={value} autocomplete="off" data-choice />
       ) : (
-        <select name={name}>
+        <select name={name} autocomplete="off" data-choice>
           {options.map(([one, text]) => (
             <option value={one} selected={one === value}>
               {text}

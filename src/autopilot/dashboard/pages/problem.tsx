@@ -4,11 +4,11 @@ import {Page} from './layout.js'
 export function ProblemPage({failed: {hint, message}}: {readonly failed: Failure}) {
   return (
     <Page title="Problem">
-      <h1>
+      <h1 data-problem>
         {message[0]?.toUpperCase()}
         {message.slice(1)}
       </h1>
-      {hint !== undefined && <p>{hint}</p>}
+      {hint !== undefined && <p data-problem>{hint}</p>}
       <p>
         <a href="/">Back to the services</a>
       </p>

@@ -1,0 +1,44 @@
+import {isChecked} from '../settings/health-check.js'
+import type {Health} from '../settings/health.js'
+import {CLUSTER, monitored} from '../settings/monitored.js'
+import type {MonitoringSettings} from '../settings/settings.js'
+
+/** A result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
+const MISSED_CHECKS = 3
+const MIN_LIFETIME_MS = 10 * 60_000
+
+/**
+ * Returns the health to show, by name. Nothing is `up` without a current observation. A recorded success becomes `unknown` if
+ * the last reading of the cluster did not include it, or if it has expired because no checks run. An expired success is omitted
+ * unless it belongs to a service that has checks. Failures stay until a check clears them.
+ * @param now ms since 1970
+ */
+export function currentHealth(
+  recorded: Iterable<Health>,
+  {intervalMs, services}: MonitoringSettings,
+  now: number,
+): Map<string, Health> {
+  const all = new Map([...recorded].map((health) => [health.name, health]))
+  const checked = new Map(services.filter((service) => isChecked(service)).map(({checks, name}) => [name, checks]))
+  const api = all.get(monitored('api').name)
+
+  const current = [...all.values()].flatMap((health): Health[] => {
+    const {checkedAt, key, kind, name, state} = health
+    if (state !== 'up') return [health]
+    const unknown = {kind, key, name, checkedAt, since: checkedAt, state: 'unknown', count: 0} as const
+    const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
+    const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
+    const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
+    // Each reading of the cluster records the API and everything that it has data for, with the same time.
+    if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
+      const node = all.get(monitored('node', key.split('/')[0]).name)
+      const cause = [api, node].find((needed) => needed?.problem !== undefined)
+      const reason = cause === undefined ? '' : `: ${cause.problem}`
+      return [{...unknown, problem: `no current data${reason}`}]
+    }
+
+    if (isRecent(health)) return [health]
+    return checked.has(name) ? [unknown] : []
+  })
+  return new Map(current.map((health) => [health.name, health]))
+}

@@ -192,7 +192,7 @@ describe('controls of the dashboard', () => {
   it('shows why a choice is impossible instead of the previous plan', async () => {
     const page = await open('/services/photos/do/restore')
     await page.fill('[name=to]', path.dirname(note))
-    await page.waitForSelector('[role=alert] >> text=not empty')
+    await page.waitForSelector('[role=alert] >> text=not an empty folder')
     expect(await page.isVisible('pre')).to.equal(false)
     await page.fill('[name=to]', 'elsewhere')
     await page.waitForSelector(`pre:has-text("${home}/elsewhere")`)

@@ -88,7 +88,7 @@ function loginOf({endpoints, password, username, ...rest}: HypervisorLogin): obj
 
 function storageOf(backup: BackupSettings): object {
   const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
-  const {retention, root, schedule, server, storage, variables, ...rest} = more
+  const {fallbackCompression: _fallback, retention, root, schedule, server, storage, variables, ...rest} = more
   assertComplete(rest)
   const isDirect = path !== undefined || Object.keys(nodePaths).length > 0
   return {

@@ -559,6 +559,15 @@ describe('dashboard', () => {
     expect(await read('/')).not.to.contain('internet connection')
   })
 
+  it('does not say that all services are fine without a recent health check', async () => {
+    const {settings} = autopilot
+    Object.assign(settings, {services: settings.services.map((service) => ({...service, backup: false}))})
+    for (const name of ['db', 'git', HOSTILE]) observe(monitored('service', name), {checkedAt: NOW})
+    expect(await read('/')).to.contain('All 3 services are fine')
+    observe(monitored('service', 'db'), {checkedAt: NOW - DAY_MS})
+    expect(await read('/')).to.contain('No recent health check for 1 service')
+  })
+
   it('drops the figures of nodes and storages when the cluster stops answering', async () => {
     expect(await read('/metrics')).to.contain('homelab_storage_used_bytes')
     autopilot.with(ClusterWatch, {read: async () => err(failure('unreachable', 'no route'))})

@@ -30,14 +30,13 @@ export interface ServicesProps {
 
 export function ServicesPage({clock, cluster, filter, hours, next, services, surroundings}: ServicesProps) {
   const checkedAt = services.flatMap((row) => (row.checkedAt === undefined ? [] : [Date.parse(row.checkedAt)]))
-  const troubled = services.filter((row) => needsAttention(row)).length
   const shown = chosenBy(filter, services)
   const causes = causesOf(shown)
   const explained = new Set(causes.flatMap(({names}) => names))
   const isFull = (row: ServiceRow): boolean => shown.length <= MANY || (needsAttention(row) && !explained.has(row.name))
   return (
     <Page title="Services" section="/">
-      <h1>{headline(services.length, troubled)}</h1>
+      <h1>{headline(services)}</h1>
       <p class="lead">
         {checkedAt.length > 0 && (
           <>
@@ -75,10 +74,14 @@ export function ServicesPage({clock, cluster, filter, hours, next, services, sur
   )
 }
 
-function headline(count: number, troubled: number): string {
+function headline(services: readonly ServiceRow[]): string {
+  const count = services.length
+  const troubled = services.filter((row) => needsAttention(row)).length
+  const unchecked = services.filter(({health}) => health === 'unknown').length
   if (count === 0) return 'No services in the autopilot file'
-  if (troubled === 0) return count === 1 ? 'Your service is fine' : `All ${count} services are fine`
-  return `${troubled} of ${count} services need${troubled === 1 ? 's' : ''} attention`
+  if (troubled > 0) return `${troubled} of ${count} services need${troubled === 1 ? 's' : ''} attention`
+  if (unchecked > 0) return `No recent health check for ${counted(unchecked, 'service')}`
+  return count === 1 ? 'Your service is fine' : `All ${count} services are fine`
 }
 
 interface TableProps extends Pick<ServicesProps, 'clock' | 'hours'> {

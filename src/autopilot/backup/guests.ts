@@ -183,7 +183,9 @@ export class GuestBackups extends Service implements BackupStore {
     if (service.vmid === undefined) return ok(undefined)
     const isSame = ({name, type, vmid = guest.vmid}: ServiceSettings): boolean =>
       name === guest.name && type === service.type && vmid === guest.vmid
-    if (others.some((other) => isSame(other))) {
+    const namesake = others.find((other) => isSame(other))
+    // A service whose name fits several guests backs up none of them.
+    if (namesake !== undefined && (await this.guest(namesake)).isOk()) {
       return fail('conflict', `VMID ${service.vmid} of ${service.name} is that of ${guest.name}, another service`, {
         hint: 'Correct the VMID in the autopilot file',
       })

@@ -1,9 +1,11 @@
+import fs from 'node:fs'
+import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 
 import {loadContext} from '../../cli/connect.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
-import type {AppEnvironment} from '../../config/locations.js'
+import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../config/resolve-context.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings} from '../settings/settings.js'
@@ -75,4 +77,58 @@ export async function currentContext(
     ({name}) => (name === ENVIRONMENT_CONTEXT ? {} : {name}),
     () => undefined,
   )
+}
+
+/** The cluster of a config file, and another one that the user probably means. */
+export interface ClusterMismatch {
+  /** The cluster of the file as messages call it, e.g. `context "lab"`. */
+  readonly configured: string
+  /** The other cluster as messages call it. */
+  readonly other: string
+  /** Set if the other cluster is not the current context, so that it has to be selected with `--context`. */
+  readonly context?: string
+}
+
+/**
+ * Compares the cluster of a config file with that of the current context. Returns undefined if there is no current context, if
+ * the file names no cluster, or if both have an endpoint in common, as two logins to one cluster do. A simulator stays the current
+ * context after a login to a real cluster, so a file for a simulator is compared with that real cluster.
+ * @param typed name of the context given by `--context`
+ */
+export async function clusterMismatch(
+  environment: AppEnvironment,
+  {context, login}: Pick<AutopilotSettings, 'context' | 'login'>,
+  typed: string | undefined,
+): Promise<ClusterMismatch | undefined> {
+  const current = await loadContext(environment, typed, () => {})
+  if (current.isErr() || (context === undefined && login === undefined)) return undefined
+  // The context of the file may have been deleted, e.g. together with a simulator.
+  const urls =
+    login?.endpoints.map((endpoint) => endpointUrl(endpoint)) ??
+    (await loadContext(withoutPlace(environment), context, () => {})).unwrapOr(undefined)?.endpoints
+  const configured = login === undefined ? `context "${context}"` : `the cluster at ${urls?.[0]}`
+  const isOther = ({endpoints}: Pick<ContextSettings, 'endpoints'>): boolean =>
+    !endpoints.some((url) => urls?.includes(url))
+  const {endpoints, name} = current.value
+  const isTrial = typed === undefined && isSimulator(environment, current.value)
+  if (isOther(current.value)) {
+    // Someone who tries the simulator does not want to stop backing up a real cluster.
+    if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
+      return undefined
+    const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context
+    return {configured, other: isNamed ? `context "${name}"` : `the cluster at ${endpoints[0]}`}
+  }
+
+  if (!isTrial) return undefined
+  const contexts = (await loadConfiguration(environment)).map((loaded) => Object.values(loaded.contexts)).unwrapOr([])
+  const real = contexts.find((candidate) => isOther(candidate) && !isSimulator(environment, candidate))
+  return real && {configured: `the simulator (${configured})`, other: `context "${real.name}"`, context: real.name}
+}
+
+function isSimulator(
+  environment: AppEnvironment,
+  {endpoints, name}: Pick<ContextSettings, 'endpoints' | 'name'>,
+): boolean {
+  const isLocal = endpoints.every((url) => url.includes('://127.'))
+  return isLocal && fs.existsSync(path.join(stateFolder(environment), 'simulators', name))
 }

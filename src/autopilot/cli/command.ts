@@ -11,7 +11,7 @@ import {AUTOPILOT_FILE} from '../../config/autopilot-files.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {secretsFolder, stateFolder} from '../../config/locations.js'
 import {EXIT_CODES, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel} from '../../domain/guest.js'
+import {guestLabel, topicOf} from '../../domain/guest.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
@@ -25,6 +25,7 @@ import {Programs} from '../programs/program.js'
 import type {RunResult} from '../runs/service-runs.js'
 import {unlistedGuests} from '../services/unlisted.js'
 import {copyTargets, type CopyTarget} from '../settings/copy.js'
+import {newServiceName} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {Database} from '../state/database.js'
 import {HealthRecords} from '../state/health-records.js'
@@ -258,6 +259,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.autopilotFile()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
+      // A service that has no second name could not be selected at all if a guest with its name made it ambiguous.
+      const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
+      if (exact !== undefined) return exact
       const [found, other] = services.filter(
         (service) => service.name === name || guestNames.get(service.name) === name,
       )
@@ -371,7 +375,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     const guests = (await unlistedGuests(autopilot)).unwrapOr([])
     if (guests.length === 0) return
     const names = guests.map((guest) => guestLabel(guest)).join(', ')
-    const example = `{name: ${guests[0]?.name}, type: ${guests[0]?.type === 'lxc' ? 'lxc' : 'vm'}, backup: false}`
+    const {name, type, vmid} = guests[0]!
+    const selector = name === undefined ? `, vmid: ${vmid}` : ''
+    const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
     await this.warning(
       `${counted(guests.length, 'guest')} not in the autopilot file, and not backed up by it: ${names}; to leave one out: ${example}`,
     )

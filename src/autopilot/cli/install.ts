@@ -1,8 +1,11 @@
+import {err, ok, type Result} from 'neverthrow'
 import fs from 'node:fs'
 import path from 'node:path'
 
 import type {AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
+import type {Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import type {Programs} from '../programs/program.js'
 import {systemdUnit} from '../programs/systemd-unit.js'
 
@@ -11,6 +14,8 @@ const NAME = 'homelab-autopilot'
 const PASSED = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
 /** Where the daemon finds programs. The PATH of the calling shell may have folders in which others can put programs for root. */
 const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
+
+const LINGER = 'loginctl enable-linger  # so that it also runs while you are not logged in'
 
 export interface Unit {
   readonly file: string
@@ -51,11 +56,7 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
       },
       ...(isRoot && {user: 'root'}),
     }),
-    next: [
-      `${control} daemon-reload`,
-      `${control} enable --now ${NAME}`,
-      ...(isRoot ? [] : [`loginctl enable-linger  # so that it also runs while you are not logged in`]),
-    ],
+    next: [`${control} daemon-reload`, `${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
   }
 }
 
@@ -66,4 +67,44 @@ export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'un
   if (isChanged) fs.renameSync(file, `${file}.old`)
   replaceFile(file, text, unique())
   return isChanged ? `${file}.old` : undefined
+}
+
+/**
+ * Starts the service of a unit. Returns a warning if the service runs, but will stop at logout: without polkit, only root may
+ * enable lingering. Fails with the failure of `systemctl`.
+ */
+export async function startUnit(
+  {next}: Unit,
+  programs: Programs,
+  {env, uid}: Pick<AppEnvironment, 'env' | 'uid'>,
+): Promise<Result<string | undefined, Failure>> {
+  const user = shellWord(env['USER'] ?? String(uid))
+  const fix = `sudo loginctl enable-linger ${user}`
+  for (const line of next) {
+    const done = await programs.run({command: 'sh', args: ['-c', line]})
+    if (done.isOk()) continue
+    if (line !== LINGER) {
+      const hint = `The unit is written, but the service is not running. To start it: ${next.join('; ')}`
+      return err({...done.error, hint})
+    }
+
+    const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
+    if (shown.unwrapOr('').trim() === 'Linger=yes') continue
+    return ok(
+      `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${done.error.message}). To fix that: ${fix}`,
+    )
+  }
+
+  return ok(undefined)
+}
+
+/**
+ * Says whether a daemon is running, and how to start one.
+ * @param processId of the daemon; undefined if there is none
+ * @param fileWords the flag `--file FILE`, or an empty text
+ */
+export function daemonText(processId: number | undefined, fileWords: string): string {
+  return processId === undefined
+    ? `no daemon is running on this machine, so it runs no scheduled backups or checks; to start one: homelab autopilot install --start${fileWords}`
+    : `the daemon is running (process ${processId})`
 }

@@ -45,8 +45,14 @@ export function roomOn(storages: readonly NodeStorage[], estimates: readonly Pla
   return [...rooms.values()]
 }
 
+/** Returns `nas` for a shared storage, and `local on pve1` for the storage of one node. */
+export function storageLabel({node, storage}: StorageRoom): string {
+  return node === undefined ? storage : `${storage} on ${node}`
+}
+
 /** Returns a sentence about a storage that is too small for the backups. */
-export function lackText({availableBytes, missingBytes = 0, neededBytes, node, storage}: StorageRoom): string {
-  const where = node === undefined ? storage : `${storage} on ${node}`
+export function lackText(room: StorageRoom): string {
+  const {availableBytes, missingBytes = 0, neededBytes} = room
+  const where = storageLabel(room)
   return `The backups will not fit on storage ${where}: they will need about ${formatSize(neededBytes)}, and it has room for ${formatSize(availableBytes)}. ${formatSize(missingBytes)} are missing: keep fewer backups, or use a larger storage.`
 }

@@ -1,21 +1,29 @@
-import {isListedAs, parseExcept, type KnownGuest, type SelectedGuest} from '../settings/known-guest.js'
+import {
+  listedGuests,
+  parseExcept,
+  type KnownGuest,
+  type ListedService,
+  type SelectedGuest,
+} from '../settings/known-guest.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {RawCommon, RawService} from './schema.js'
 
-/** The guests that are services because of `guests: all`: all that the file neither lists nor leaves out. */
-export function unlisted(
+/**
+ * Divides the guests for `guests: all`. Every existing guest is either in `listed`, under the name of its service in the config
+ * file, or in `unlisted`, unless `except` excludes it. `unlisted` also has the deleted guests.
+ */
+export function guestServices(
   known: readonly KnownGuest[],
-  listed: readonly RawService[],
+  services: readonly ListedService[],
   {except, guests}: Pick<RawCommon, 'except' | 'guests'>,
-): readonly KnownGuest[] {
+): {readonly listed: ReadonlyMap<string, KnownGuest>; readonly unlisted: readonly KnownGuest[]} {
+  if (guests === undefined) return {listed: new Map(), unlisted: []}
   const isLeftOut = leftOut(except)
-  return guests === undefined
-    ? []
-    : known.filter((guest) => {
-        const isOurs = (service: RawService): boolean =>
-          guest.isGone ? service.name === guest.service : isListedAs(service, guest)
-        return !isLeftOut(guest) && !listed.some((service) => isOurs(service))
-      })
+  const listed = listedGuests(known, services)
+  const covered = new Set(listed.values())
+  const isCovered = (guest: KnownGuest): boolean =>
+    guest.isGone ? services.some(({name}) => name === guest.service) : covered.has(guest)
+  return {listed, unlisted: known.filter((guest) => !isLeftOut(guest) && !isCovered(guest))}
 }
 
 export function leftOut(except: RawCommon['except'] = []): (guest: SelectedGuest) => boolean {

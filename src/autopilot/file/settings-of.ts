@@ -24,7 +24,7 @@ import {defined} from '../../domain/defined.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {wordsOf} from '../settings/fields.js'
 import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
-import {knownOf, leftOut, serviceFor, unlisted} from './guests-of.js'
+import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
 import {pluginOf} from './plugins.js'
 import type {RawAutopilot, RawBackup, RawChannel, RawCommon, RawHealthCheck, RawService, RawUpdate} from './schema.js'
 import {secretCommandEnvironment} from '../programs/environment.js'
@@ -56,12 +56,16 @@ export function autopilotSettings(
   const reading = {...given, commandEnv: secretCommandEnvironment(given.env, raw.environment)}
   const {hypervisor, monitoring, updates} = raw
   const own = [...(raw.services ?? []), ...more].map((service) => withoutPreset(service))
-  const guests = unlisted(known, own, raw)
-  const services = [...own, ...guests.map((guest) => serviceFor(guest))]
+  const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
+  const guests = guestServices(known, listed, raw)
+  const services = [
+    // With its VMID, a service still finds its guest when another guest gets the same name.
+    ...own.map((service) => ({...service, ...defined({vmid: guests.listed.get(service.name)?.vmid})})),
+    ...guests.unlisted.map((guest) => serviceFor(guest)),
+  ]
   const enabled = services
     .filter((one) => one.enabled !== false)
-    .map((service) => ({...serviceOf(service, raw.backup, reading), ...knownOf(service.name, guests)}))
-  const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
+    .map((service) => ({...serviceOf(service, raw.backup, reading), ...knownOf(service.name, guests.unlisted)}))
   const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
   const backup = backupOf(raw.backup ?? {}, reading)
   return {

@@ -1,3 +1,4 @@
+import {isDeepStrictEqual} from 'node:util'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
@@ -7,7 +8,14 @@ import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {identityOf, isTestGuest, nextGuests, type KnownGuest, type SeenGuest} from '../settings/known-guest.js'
+import {
+  identityOf,
+  isNameUnknown,
+  isTestGuest,
+  nextGuests,
+  type KnownGuest,
+  type SeenGuest,
+} from '../settings/known-guest.js'
 
 const READS = 8
 
@@ -20,9 +28,11 @@ export class AllGuests {
     const {settings, state} = this.autopilot
     const before = state.guests(settings.file)
     const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before)
-    if (read.isErr()) return before.length === 0 ? err(read.error) : ok(before)
-    const guests = read.value.filter((guest) => !guest.isGone || this.isStored(guest))
-    if (JSON.stringify(guests) !== JSON.stringify(before)) state.setGuests(settings.file, guests)
+    if (read.isErr() && before.length === 0) return err(read.error)
+    // The config file may have changed, so the names are checked even without the cluster.
+    const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
+    const guests = next.filter((guest) => !guest.isGone || this.isStored(guest))
+    if (!isDeepStrictEqual(guests, before)) state.setGuests(settings.file, guests)
     return ok(guests)
   }
 
@@ -47,15 +57,18 @@ export class AllGuests {
     return ok(nextGuests(before, seen, this.autopilot.settings.guests?.listed ?? [], (vmid) => deleted.has(vmid)))
   }
 
-  /** Adds the identities of guests that are new or have another name. */
+  /** Adds the identities of guests that are new, have another name, or have no name by which to recognize them. */
   private async identified(
     pve: Pve,
     guests: readonly Guest[],
     before: readonly KnownGuest[],
   ): Promise<readonly SeenGuest[]> {
     const isKnown = ({name, vmid}: Guest): boolean =>
-      before.some((one) => one.vmid === vmid && one.name === name && !one.isGone && one.identity !== undefined)
-    const unread = guests.filter((guest) => guest.name !== undefined && !guest.template && !isKnown(guest))
+      name !== undefined &&
+      before.some(
+        (known) => known.vmid === vmid && known.name === name && !known.isGone && known.identity !== undefined,
+      )
+    const unread = guests.filter((guest) => !isNameUnknown(guest) && !guest.template && !isKnown(guest))
     const configs = await fanOut(
       unread,
       ({vmid}) => String(vmid),

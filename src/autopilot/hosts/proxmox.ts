@@ -6,7 +6,7 @@ import {byVmid, type Guest} from '../../domain/guest.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {Service} from '../../services/service.js'
-import {isListedAs, isTestGuest, type ListedService} from '../settings/known-guest.js'
+import {isListedAs, isNameUnknown, isTestGuest, newServiceName, type ListedService} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import type {PackageManager} from '../settings/update.js'
 
@@ -96,14 +96,17 @@ export class AutopilotInventory extends Service {
   /** True if it is certain that a guest does not exist any more. It may only be invisible to this login. */
   private async isGone({type, vmid}: ListedService, guests: readonly Guest[]): Promise<boolean> {
     if (type !== 'vm' && type !== 'lxc') return false
-    // While a node is off, the names of its guests are not known.
-    if (vmid === undefined) return guests.length > 0 && guests.every(({name}) => name !== undefined)
+    if (vmid === undefined) return guests.length > 0 && !guests.some((guest) => isNameUnknown(guest))
     return !guests.some((guest) => guest.vmid === vmid) && (await this.cluster.isFree(vmid)).unwrapOr(false)
   }
 }
 
-function draftOf(
-  {guests, storages}: ClusterResources,
+/**
+ * Returns a service for each guest, with the storage that its backups go to.
+ * @param wanted storage for the backups, by default the best one; guests whose node lacks it get the best one of that node
+ */
+export function draftOf(
+  {guests, storages}: Pick<ClusterResources, 'guests' | 'storages'>,
   wanted: string | undefined,
   listed: readonly ListedService[],
 ): AutopilotDraft {
@@ -115,10 +118,11 @@ function draftOf(
   const best = wanted ?? ranked[0]?.storage
   const names = new Set(listed.map(({name}) => name))
   const services = guests
-    .filter(({name, template}) => !template && (listed.length === 0 || name !== undefined))
+    .filter((guest) => !guest.template && (listed.length === 0 || !isNameUnknown(guest)))
     .sort(byVmid)
-    .map(({name = 'guest', node, status, type, vmid}) => {
-      const unique = names.has(name) ? `${name}-${vmid}` : name
+    .map((guest) => {
+      const {node, status, type, vmid} = guest
+      const unique = newServiceName(guest, names)
       names.add(unique)
       const here = ranked.filter((one) => one.node === node)
       const used = here.find(({storage}) => storage === best) ?? here[0]

@@ -13,6 +13,7 @@ import {
 import {isOfService, monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
 import type {NotificationEvent} from '../settings/notification.js'
 import {isGuestService} from '../services/list.js'
+import {isNameUnknown} from '../settings/known-guest.js'
 import {guestSelector, type ServiceChecks} from '../settings/settings.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
@@ -397,7 +398,7 @@ function placeOf(
         // be one of those.
         const nameless = guests
           .unwrapOr([])
-          .filter((one) => guest.vmid === undefined && one.name === undefined && one.type === type)
+          .filter((one) => guest.vmid === undefined && isNameUnknown(one) && one.type === type)
         return nameless.length === 0
           ? {dependsOn: [API], problem: message}
           : {dependsOn: nameless.map(({node}) => monitored('node', node)), problem: `the state of ${name} is unknown`}

@@ -44,8 +44,12 @@ export class UpdateRuns extends CheckedChanges<UpdateResult> {
   /** Looks for updates of a service, and sends a notification if there are new ones. */
   async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {name, update} = service
-    // Without a check command, it is unknown whether the script would update anything.
-    if (update?.strategy === 'script' && update.check === undefined) return ok([])
+    if (update?.strategy === 'script' && update.check === undefined) {
+      return fail('not-supported', `cannot check ${name} for updates: its update script has no check command`, {
+        hint: 'Set update.check to a command that prints the available updates',
+      })
+    }
+
     const updater = await this.autopilot.part(Updaters).of(service)
     const available = updater.isErr() ? err(updater.error) : await updater.value.available()
     return available.andThen((found) => {

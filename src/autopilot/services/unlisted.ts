@@ -5,8 +5,7 @@ import type {Guest} from '../../domain/guest.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import type {Autopilot} from '../autopilot.js'
 import {isGuestService} from './list.js'
-import {isTestGuest} from '../settings/known-guest.js'
-import {guestSelector} from '../settings/settings.js'
+import {isListedAs, isNameUnknown, isTestGuest} from '../settings/known-guest.js'
 
 /** Guests that the autopilot file doesn't name, e.g. because they are newer than the file. Templates don't count. */
 export async function unlistedGuests(autopilot: Autopilot): Promise<Result<readonly Guest[], Failure>> {
@@ -18,12 +17,11 @@ export async function unlistedGuests(autopilot: Autopilot): Promise<Result<reado
       .current({})
       .map(({guests}) =>
         guests.filter(
-          ({name, tags, template, type, vmid}) =>
-            // While a node is off, nothing but the VMID is known of its guests.
-            name !== undefined &&
-            !template &&
-            !isTestGuest({name, tags, vmid}, restoreTests.vmids) &&
-            !listed.some((one) => guestSelector(one)[0] === type && (one.vmid === vmid || one.name === name)),
+          (guest) =>
+            !isNameUnknown(guest) &&
+            !guest.template &&
+            !isTestGuest(guest, restoreTests.vmids) &&
+            !listed.some((service) => isListedAs(service, guest)),
         ),
       ),
   )

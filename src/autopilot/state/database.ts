@@ -105,6 +105,7 @@ const MIGRATIONS = [
    create index outbox_by_subject on outbox (subject, channel) where subject is not null;`,
   `alter table steps add column phases text;`,
   `create table guests (file text not null, service text not null, guest text not null, primary key (file, service)) strict;`,
+  `create table daemons (holder text not null, file text not null, primary key (holder, file)) strict;`,
 ]
 
 const HOUR_MS = 3_600_000

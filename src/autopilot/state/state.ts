@@ -498,6 +498,25 @@ export class AutopilotState {
     })
   }
 
+  /** Records that this process is a daemon for a config file, and removes the records of daemons that have crashed. */
+  addDaemon(file: string): void {
+    this.transaction(() => {
+      for (const row of this.database.all('select holder from daemons')) {
+        const recorded = String(row['holder'])
+        if (!isAlive(recorded)) this.database.run('delete from daemons where holder = ?', recorded)
+      }
+
+      this.database.run('insert or replace into daemons values (?, ?)', holder(this.processId), file)
+    })
+  }
+
+  /** Returns the process id of a running daemon for a config file; undefined if there is none on this machine. */
+  daemonProcess(file: string): number | undefined {
+    const holders = this.database.all('select holder from daemons where file = ?', file)
+    const running = holders.map((row) => String(row['holder'])).find((recorded) => isAlive(recorded))
+    return numberIn(running?.split(' ')[0])
+  }
+
   /** Returns when a scheduled job was last done, in ms since 1970. */
   lastTime(job: string): number | undefined {
     return numberIn(this.database.get('select last from schedules where name = ?', job)?.['last'])

@@ -15,7 +15,7 @@ export default class AutopilotInit extends InitCommand {
   static override summary = 'Write the autopilot file, or bring it up to date with what runs in the cluster.'
   static override description = `On a terminal, asks what matters: what is backed up and where, who hears of problems, updates, and copies. Then it shows the file, writes it, and offers to start.
 All VMs and containers are backed up, also new ones; templates are left out. With --host, it works without Proxmox VE as well.
-In an existing file, it adds what is new, and comments out guests that were deleted. All other settings and comments stay.`
+In an existing file, it adds what is new, and comments out guests that were deleted. All other settings and comments stay. If the file is for another cluster than the current context, it offers to write a new one (--replace).`
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     {
@@ -31,7 +31,9 @@ In an existing file, it adds what is new, and comments out guests that were dele
       'Also add the virtual machines of libvirt and the Compose projects of this host, over SSH; localhost is this computer.',
       'HOST',
     ),
-    replace: Flags.boolean({description: 'Write a new file, also if there is one.'}),
+    replace: Flags.boolean({
+      description: 'Write a new file for the current context, and keep the former one next to it.',
+    }),
     yes: Flags.boolean({char: 'y', description: 'Ask nothing, and use the defaults.', env: 'HOMELAB_YES'}),
   }
 
@@ -47,7 +49,7 @@ In an existing file, it adds what is new, and comments out guests that were dele
       this.fail('already-exists', `--${answer} is for a new file, but ${file} exists`, {hint})
     }
 
-    if (before !== undefined) return this.refresh(file, before, hosted)
+    if (before !== undefined) return this.refresh(file, before, hosted, !flags.yes)
     const context = await currentContext(environment, this.globals.context)
     // Files and hosts can be backed up without Proxmox VE.
     const hasCluster = context !== undefined || (flags.host === undefined && flags.root === undefined)
@@ -77,7 +79,7 @@ In an existing file, it adds what is new, and comments out guests that were dele
       )
     }
 
-    await this.warnOfRoom(storage, new Set(guests.map(({name}) => name)))
+    await this.warnOfRoom(storage, except ?? [])
 
     const services = guests.length + hosted.length
     const summary = `${file} written: ${counted(services, 'service')}, ${where === undefined ? 'no storage for backups found' : `backups go to ${where}`}`

@@ -2,11 +2,12 @@ import path from 'node:path'
 import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {hasSystemd, ownProgram, unitFor, writeUnit} from '../../autopilot/cli/install.js'
+import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/cli/install.js'
 import {programEnvironment} from '../../autopilot/programs/environment.js'
 import {Programs} from '../../autopilot/programs/program.js'
 import {serveFlags} from '../../autopilot/cli/serve.js'
 import {dryRunFlag} from '../../cli/flags.js'
+import {EXIT_CODES} from '../../domain/failure.js'
 
 export default class AutopilotInstall extends AutopilotCommand {
   static override summary =
@@ -37,15 +38,20 @@ As root (also with sudo) the unit is for the whole system, runs as root and uses
       this.fail('not-supported', 'systemd does not run on this computer', {hint: 'homelab autopilot serve'})
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
-    if (flags.start) for (const line of next) this.unwrap(await programs.run({command: 'sh', args: ['-c', line]}))
+    const warning = flags.start ? this.unwrap(await startUnit(unit, programs, this.environment)) : undefined
+    if (warning !== undefined) {
+      await this.warning(warning)
+      this.endWith(EXIT_CODES.partial)
+    }
 
     const lines = next.map((line) => `  ${line}`).join('\n')
     const done = flags.start ? 'written and started.' : `written. To start it:\n${lines}`
+    const until = warning === undefined ? '' : ', but only until you log out'
     const token = path.join(await this.stateFolder(), 'dashboard-token')
     return this.present(
       {unit: unit.file, next, dashboard: `http://${flags.listen}`},
       {
-        text: `${unit.file} ${done}\nIt then does everything at its time. Dashboard: http://${flags.listen}, with the token in ${token}`,
+        text: `${unit.file} ${done}\nIt then does everything at its time${until}. Dashboard: http://${flags.listen}, with the token in ${token}`,
       },
     )
   }

@@ -73,6 +73,7 @@ The dashboard is at http://127.0.0.1:8417, for this computer only, unless --list
       ),
     )
     this.onClose(() => server.close())
+    autopilot.state.addDaemon(autopilot.settings.file)
     const urls = namesOf(host, flags.host ?? []).map((name) => {
       const url = new URL(server.url)
       url.hostname = name.includes(':') ? `[${name}]` : name

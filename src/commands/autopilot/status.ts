@@ -7,6 +7,7 @@ import {CopyRuns} from '../../autopilot/copies/runs.js'
 import {Survival, type Survivor} from '../../autopilot/copies/survival.js'
 import {copyTargets} from '../../autopilot/settings/copy.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {daemonText} from '../../autopilot/cli/install.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -17,7 +18,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override summary =
     'Show the last check and the last verified backup of each service; exit 10 if one has a problem.'
   static override description =
-    'Looks at the backups where they are stored; what cannot be looked at is unknown, and needs attention, too. Health is that of the last check.'
+    'Looks at the backups where they are stored; what cannot be looked at is unknown, and needs attention, too. Health is that of the last check. Also says whether a daemon is running on this machine.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
@@ -56,7 +57,10 @@ export default class AutopilotStatus extends AutopilotCommand {
     for (const reminder of await kitReminders(autopilot)) this.note(reminder)
     for (const reminder of autopilot.part(CopyRuns).reminders(copies)) this.note(reminder)
     await this.deliver(autopilot)
-    const all = serviceStatus(settings, state, timing.now(), health.last())
+    const processId = state.daemonProcess(settings.file)
+    this.note(daemonText(processId, this.fileWords))
+    const daemon = processId === undefined ? 'stopped' : 'running'
+    const all = serviceStatus(settings, state, timing.now(), health.last()).map((row) => ({...row, daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     const isOne = args.service !== undefined
@@ -66,6 +70,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'guest', default: rows.some(({guest}) => guest !== undefined)},
         {key: 'type'},
         {key: 'state', default: false},
+        {key: 'daemon', default: false},
         // The health of services is known only after `autopilot check`.
         {key: 'health', default: rows.some(({health}) => health !== undefined)},
         {key: 'checkedAt', format: asTime, default: false},

@@ -2,13 +2,14 @@ import {Flags} from '@oclif/core'
 
 import {UpdateRuns} from '../../autopilot/runs/updates.js'
 import {interruptedSteps} from '../../autopilot/runs/history.js'
+import {unreadFailure} from '../../autopilot/updates/found.js'
 import {countFlag} from '../../cli/flags.js'
 import {resultsOf, exitCodeOfResults} from '../../cli/output/results.js'
 import {UPDATES} from '../../autopilot/cli/run-words.js'
 import type {Autopilot} from '../../autopilot/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/settings/settings.js'
 import {counted} from '../../domain/text/lines.js'
-import {fanOut} from '../../services/operation/fan-out.js'
+import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotUpdate extends AutopilotCommand {
@@ -23,7 +24,9 @@ What a service stores between the snapshot and a rollback is lost.`
   static override args = serviceArgs
   static override strict = false
   static override flags = {
-    check: Flags.boolean({description: 'Only list what is available.'}),
+    check: Flags.boolean({
+      description: 'Only list what is available. Fails if a service or a package source cannot be checked.',
+    }),
     ...runFlags,
     parallel: countFlag({default: 1, description: 'Number of services at the same time.', max: 64}),
   }
@@ -63,8 +66,16 @@ What a service stores between the snapshot and a rollback is lost.`
     )
     this.progress.stop()
     await this.deliver(autopilot)
-    this.endWith(exitCodeOfResults(checked, services.length))
-    for (const one of checked) if (!one.ok) await this.warning(`${one.target}: ${one.error.message}`)
+    // A list from some of the package sources is shown, but it is no complete check.
+    const outcomes = checked.map((result): TargetResult<unknown> => {
+      const error = result.ok ? unreadFailure(result.value) : undefined
+      return error === undefined ? result : {target: result.target, ok: false, error}
+    })
+    this.endWith(exitCodeOfResults(outcomes, services.length))
+    const failed = outcomes.filter((result) => !result.ok)
+    for (const {error, target} of failed)
+      await this.warning(`${target}: ${error.message}${error.hint === undefined ? '' : `. ${error.hint}`}`)
+    const unchecked = services.length - (outcomes.length - failed.length)
     const rows = checked.flatMap((one) => (one.ok ? one.value.map((update) => ({service: one.target, ...update})) : []))
     return this.present(rows, {
       columns: [
@@ -76,7 +87,10 @@ What a service stores between the snapshot and a rollback is lost.`
         {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isText: true},
       ],
       nameKey: 'service',
-      empty: 'no updates available',
+      empty:
+        unchecked === 0
+          ? 'no updates available'
+          : `could not check ${unchecked} of ${counted(services.length, 'service')} for updates`,
     })
   }
 }

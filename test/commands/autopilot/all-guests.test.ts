@@ -114,6 +114,28 @@ describe('an autopilot file with all guests', () => {
     expect(result).to.have.nested.property('error.message', '"git" may be forge or git-150')
   })
 
+  it('backs up a VM without a name', async () => {
+    await homelab('proxmox', 'api', 'put', '/nodes/pve2/qemu/101/config', '-d', 'delete=name')
+    for (const round of [1, 2]) expect(await backUp(), `round ${round}`).to.include('vm-101 ok')
+    expect((await status()).get('vm-101')).to.include({backup: 'ok'})
+  })
+
+  it('backs up both guests while one has the name of a listed service, and afterwards', async () => {
+    write({services: [{name: 'db', type: 'vm'}]})
+    await backUp()
+    for (const name of ['db', 'git']) {
+      await homelab('proxmox', 'api', 'put', '/nodes/pve2/qemu/101/config', '-d', `name=${name}`)
+      expect(await backUp(), name).to.deep.equal(['db ok', 'dns ok', 'git ok', 'proxy ok'])
+      expect((await backupsOf('db')).join()).to.match(/^nas:backup\/vzdump-qemu-100-[^,]+$/)
+    }
+  })
+
+  it('backs up two guests that have the name of a listed service from the start, and fails that service', async () => {
+    write({services: [{name: 'db', type: 'vm'}]})
+    await homelab('proxmox', 'api', 'put', '/nodes/pve2/qemu/101/config', '-d', 'name=db')
+    expect(await backUp()).to.include.members(['db failed', 'db-100 ok', 'db-101 ok'])
+  })
+
   it('gives a guest another name than that of a service, and refuses a service with the name of a guest', async () => {
     const db = {name: 'db', type: 'generic', backup_paths: [home]}
     write({services: [db]})

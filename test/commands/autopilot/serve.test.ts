@@ -123,6 +123,19 @@ describe('autopilot serve', () => {
     expect(fs.readFileSync(messages, 'utf8')).to.contain('nothing is backed up')
   })
 
+  it('is reported by autopilot status as long as its process exists', async () => {
+    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), 'services: [{name: a, type: generic, backup: false}]')
+    const status = () => runCommand(['autopilot', 'status', '--json'], {configDir: home})
+    const before = await status()
+    expect(before.json()[0].daemon).to.equal('stopped')
+    expect(before.stderr).to.match(/no daemon is running.*homelab autopilot install --start/)
+    await serve(() => {})
+    // The daemon ran in the process of this test, which is still alive.
+    const after = await status()
+    expect(after.json()[0].daemon).to.equal('running')
+    expect(after.stderr).to.contain(`the daemon is running (process ${process.pid})`)
+  })
+
   it('says why it cannot listen', async () => {
     const other = net.createServer()
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
@@ -170,6 +183,26 @@ describe('autopilot install', () => {
       home.remove()
     }
   })
+
+  for (const [linger, code] of [
+    ['no', 9],
+    ['yes', 0],
+  ] as const) {
+    it(`exits with ${code} if it may not enable lingering and loginctl shows Linger=${linger}`, async () => {
+      const home = new ConfigFolder()
+      home.write('homelab-autopilot.yaml', 'services: []')
+      home.write('bin/systemctl', '#!/bin/sh\n', 0o755)
+      const refusal = 'echo "Could not enable linger: Access denied" >&2; exit 1'
+      home.write('bin/loginctl', `#!/bin/sh\n[ $1 = show-user ] && exec echo Linger=${linger}\n${refusal}\n`, 0o755)
+      const env = {XDG_CONFIG_HOME: home.path, PATH: `${home.path}/bin:${process.env['PATH']}`, USER: 'ann'}
+      const options = {configDir: home.path, env, runtime: {uid: 1000}}
+      const {exitCode, stderr, stdout} = await runCommand(['autopilot', 'install', '--start'], options)
+      home.remove()
+      expect(exitCode).to.equal(code)
+      expect(stdout).to.contain('http://127.0.0.1:8417')
+      expect(/stop when you log out.*sudo loginctl enable-linger ann/.test(stderr), stderr).to.equal(code !== 0)
+    })
+  }
 
   it('starts nothing where systemd does not run, and says what to do instead', async () => {
     const home = new ConfigFolder()

@@ -27,6 +27,36 @@ describe('autopilot update', () => {
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
   })
 
+  it('gives no all-clear with --check for a service that it could not check', async () => {
+    const service = (name: string, check?: string) => {
+      return {name, type: 'generic', backup: false, update: {strategy: 'script', command: 'true', check}}
+    }
+    for (const services of [[service('a', 'false')], [service('a')], [service('a', 'false'), service('b', 'true')]]) {
+      lab.folder.write('homelab-autopilot.yaml', JSON.stringify({services}))
+      const {exitCode, stderr} = await lab.start('update', '--check', '-o', 'table')
+      expect(stderr).to.contain(`could not check 1 of ${services.length} service`).and.not.contain('no updates')
+      expect(exitCode).not.to.equal(0)
+    }
+  })
+
+  it('lists the updates with --check, but fails, if one package source is unreachable', async () => {
+    const report = [
+      '== lists',
+      'W: Failed to fetch http://deb.example.org/debian/dists/trixie/InRelease  Connection refused',
+      '== end 0',
+      '== updates',
+      'Inst shop [1.0] (2.0 Debian:13/stable [amd64])',
+      '== end 0',
+    ]
+    lab.folder.write('bin/sh', `#!/bin/sh\nprintf '%s\\n' ${report.map((line) => `'${line}'`).join(' ')}\n`, 0o755)
+    const services = [{name: 'a', type: 'generic', backup: false, update: {strategy: 'apt'}}]
+    lab.folder.write('homelab-autopilot.yaml', JSON.stringify({services}))
+    const options = {configDir: lab.folder.path, env: {PATH: `${lab.folder.path}/bin`}}
+    const {exitCode, stdout} = await lab.cluster.run(['autopilot', 'update', '--check', '--json'], options)
+    expect(stdout).to.contain('shop').and.to.contain('out of reach')
+    expect(exitCode).to.equal(3)
+  })
+
   for (const [what, {exit = 11, more, postinst, version = '1.0', works = true}] of Object.entries(BAD_UPDATES)) {
     it(`ends well when ${what}`, async () => {
       const vmid = lab.configure(postinst, more)

@@ -1,8 +1,9 @@
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {byVmid} from '../../../domain/guest.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {lackText, roomOn} from '../../estimate/room.js'
+import {lackText} from '../../estimate/room.js'
 import {StorageEstimates} from '../../estimate/storage.js'
 import {draftText, servicesOnHosts} from '../../file/draft.js'
 import {existingText, newAutopilotFile, writeAutopilotFile} from '../../file/load.js'
@@ -13,14 +14,14 @@ import {programEnvironment} from '../../programs/environment.js'
 import {Programs} from '../../programs/program.js'
 import {isGuestService} from '../../services/list.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
-import {currentContext} from '../cluster-context.js'
+import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {AutopilotCommand} from '../command.js'
 import {programFor} from '../deploy/place.js'
 import {hasSystemd} from '../install.js'
 import {sendTestMessage} from '../test-message.js'
 import type {Given, Topic} from './choices.js'
 import {newOnHosts} from './new-on-hosts.js'
-import type {Surroundings} from './questions.js'
+import {spaceFor, type Surroundings} from './space.js'
 
 /** Questions that have no flag themselves, with that of the question after them. */
 const LEADS_TO: Readonly<Record<string, string>> = {'?guests': '--except', '?copy': '--copy-to'}
@@ -45,7 +46,9 @@ export abstract class InitCommand extends AutopilotCommand {
     if (context === undefined && !isOnlyFiles) this.note(WITHOUT_CLUSTER)
     this.around = isOnlyFiles ? undefined : await this.surroundings(file)
     const isOpen = (flag: string): boolean => flags[flag.slice(2)] === undefined
-    return initQuestions(this.around).filter(({key}) => isOpen(LEADS_TO[key] ?? key))
+    return initQuestions(this.around, flags['except'] as string[] | undefined).filter(({key}) =>
+      isOpen(LEADS_TO[key] ?? key),
+    )
   }
 
   /** Estimates what the backups need, as if the default answers were given. */
@@ -66,14 +69,15 @@ export abstract class InitCommand extends AutopilotCommand {
     }
   }
 
-  /** Says where the backups of these guests will not fit. */
-  protected async warnOfRoom(storage: string | undefined, names: ReadonlySet<string>): Promise<void> {
-    const {best, estimates = [], storages = []} = this.around ?? {}
-    const placed = estimates.flatMap((one) => {
-      const place = one.place?.storage === best && storage !== undefined ? {...one.place!, storage} : one.place
-      return names.has(one.service) && place !== undefined ? {...one, place} : []
-    })
-    for (const room of roomOn(storages, placed)) if (room.missingBytes !== undefined) await this.warning(lackText(room))
+  /** Warns of storages on which the backups will not fit. The estimate exists only after questions. */
+  protected async warnOfRoom(storage: string | undefined, except: readonly string[]): Promise<void> {
+    if (this.around === undefined) return
+    const {rooms, unknown} = spaceFor(this.around, storage, except)
+    for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
+    if (unknown.length > 0)
+      await this.warning(
+        `cannot tell whether the backups of ${unknown.join(', ')} fit; for the reason: homelab autopilot validate --online${this.fileWords}`,
+      )
   }
 
   /** Finds the services on hosts for `--host`. */
@@ -132,8 +136,16 @@ export abstract class InitCommand extends AutopilotCommand {
   }
 
   /** Adds what is new to an existing file, and comments out guests that were deleted. */
-  protected async refresh(file: string, before: string, hosted: readonly FoundService[]): Promise<object> {
+  protected async refresh(
+    file: string,
+    before: string,
+    hosted: readonly FoundService[],
+    mayAsk: boolean,
+  ): Promise<object> {
     const settings = await this.unwrap(this.load({file}))
+    const {context} = this.globals
+    const mismatch = await clusterMismatch(this.environment, settings, context)
+    if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return {}
     const autopilot = await this.openWith(settings, 'read')
     const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isGuestService(service))
     const changes = hasGuests
@@ -146,17 +158,51 @@ export abstract class InitCommand extends AutopilotCommand {
     this.write(file, text)
     if (settings.guests === undefined && changes.added.length > 0)
       this.note(`to include new guests without this command, add to ${file}: guests: all`)
+    if (!hasGuests && (await currentContext(this.environment, context)) !== undefined)
+      this.note(`${file} backs up no VMs or containers; to include those of the current context, add: guests: all`)
+    const unchanged =
+      mismatch === undefined ? 'is up to date' : `is unchanged, and still backs up ${mismatch.configured}`
     const lines = [
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
       ...(gone.length === 0 ? [] : [`commented out, because they were deleted: ${gone.join(', ')}`]),
     ]
     return this.present(
-      {file, added, gone},
+      {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},
       {
-        text: `${file} ${lines.length === 0 ? 'is up to date' : `changed\n${lines.join('\n')}`}\nTo start the autopilot, if it does not run yet: homelab autopilot install, or homelab autopilot serve`,
+        text: `${file} ${lines.length === 0 ? unchanged : `changed\n${lines.join('\n')}`}\nTo start the autopilot, if it does not run yet: homelab autopilot install, or homelab autopilot serve`,
         nameKey: 'file',
       },
     )
+  }
+
+  /**
+   * Offers to switch to another cluster, and returns true if that was done. It takes a new file, because the guests and storages
+   * in a file belong to one cluster. Without a terminal, warns and names the command.
+   */
+  private async offerSwitch(
+    {file, login}: AutopilotSettings,
+    {configured, context, other}: ClusterMismatch,
+    mayAsk: boolean,
+  ): Promise<boolean> {
+    const problem = `${file} backs up ${configured}, not ${other}`
+    const words = ['--replace', ...(context === undefined ? [] : ['--context', context])]
+    if (mayAsk && this.prompt.possible) {
+      this.note(problem)
+      const question = `Switch to ${other}? This writes a new file and keeps the former one next to it.`
+      if (await this.unwrap(this.prompt.confirm(question, '--replace', false))) {
+        await this.handOver('autopilot:init', [...this.argv, ...words])
+        return true
+      }
+    }
+
+    const typed = this.globals.context
+    const typedWords = typed === undefined ? [] : ['--context', typed]
+    const hint = `To switch: homelab autopilot init ${shellLine([...words, ...typedWords])}${this.fileWords}`
+    // With --context, the file would be compared with the guests of the wrong cluster. `hypervisor.host` can be another address
+    // of the same cluster, so it gets only the warning.
+    if (typed !== undefined && login === undefined) this.fail('conflict', problem, {hint})
+    await this.warning(`${problem}. ${hint}`)
+    return false
   }
 
   /**

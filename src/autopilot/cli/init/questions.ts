@@ -1,27 +1,19 @@
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
-import {guestLabel, type Guest} from '../../../domain/guest.js'
-import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {guestLabel, wordFor} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {roomOn} from '../../estimate/room.js'
-import type {ServiceEstimate} from '../../estimate/storage.js'
+import {storageLabel} from '../../estimate/room.js'
+import {spaceFor, type Surroundings} from './space.js'
 
-/** What the questions need to know of the cluster. */
-export interface Surroundings {
-  readonly guests: readonly Guest[]
-  readonly storages: readonly NodeStorage[]
-  /** The storage that is used by default. */
-  readonly best?: string | undefined
-  /** What the backups of each guest need. */
-  readonly estimates: readonly ServiceEstimate[]
-}
-
-/** Returns the questions about a new autopilot file. Without a cluster, there are fewer. */
-export function initQuestions(cluster: Surroundings | undefined): readonly Question[] {
+/**
+ * Returns the questions about a new autopilot file. Without a cluster, there are fewer.
+ * @param except the values of `--except`, if that flag was given
+ */
+export function initQuestions(cluster: Surroundings | undefined, except: readonly string[] = []): readonly Question[] {
   const isMail = (answers: Answers): boolean => answers['--notify']?.[0] === 'mail'
   return [
-    ...(cluster === undefined ? [] : clusterQuestions(cluster)),
+    ...(cluster === undefined ? [] : clusterQuestions(cluster, except)),
     {
       key: '--notify',
       ask: 'How do you want to hear of problems?',
@@ -69,9 +61,8 @@ const updates: Question = {
   ],
 }
 
-function clusterQuestions({best, estimates, guests, storages}: Surroundings): readonly Question[] {
-  const left = (answers: Answers): readonly ServiceEstimate[] =>
-    estimates.filter(({service}) => !answers['--except']?.includes(service))
+function clusterQuestions(cluster: Surroundings, except: readonly string[]): readonly Question[] {
+  const {best, guests, storages} = cluster
   return [
     {
       key: '?guests',
@@ -93,7 +84,7 @@ function clusterQuestions({best, estimates, guests, storages}: Surroundings): re
       isMany: true,
       choices: () =>
         guests.map((guest) => ({
-          value: guest.name ?? String(guest.vmid),
+          value: wordFor(guest, guests),
           text: guestLabel(guest),
           details: `${asBytes(guest.diskBytes ?? 0)} on ${guest.node}`,
         })),
@@ -104,28 +95,35 @@ function clusterQuestions({best, estimates, guests, storages}: Surroundings): re
       when: () => storages.length > 0,
       usual: () => best,
       choices: (answers) =>
-        [...new Set(storages.map(({storage}) => storage))].map((name) => storageChoice(name, storages, left(answers))),
+        [...new Set(storages.map(({storage}) => storage))].map((name) =>
+          storageChoice(name, cluster, answers['--except'] ?? except),
+        ),
     },
   ]
 }
 
-/** Describes a storage, and whether the backups of the guests that can use it fit there. */
-function storageChoice(name: string, storages: readonly NodeStorage[], estimates: readonly ServiceEstimate[]): Choice {
-  const own = storages.filter(({storage}) => storage === name)
+/** Describes a storage, and whether all backups fit if it is chosen. */
+function storageChoice(name: string, cluster: Surroundings, except: readonly string[]): Choice {
+  const own = cluster.storages.filter(({storage}) => storage === name)
   const [first] = own
-  const placed = estimates.flatMap((one) => (one.place ? [{...one, place: {...one.place, storage: name}}] : []))
-  const rooms = roomOn(own, placed)
-  const missing = rooms.reduce((sum, room) => sum + (room.missingBytes ?? 0), 0)
+  const {rooms, unknown} = spaceFor(cluster, name, except)
+  const problems = [
+    ...rooms.flatMap((room) =>
+      room.missingBytes === undefined ? [] : `${formatSize(room.missingBytes)} are missing on ${storageLabel(room)}`,
+    ),
+    ...(unknown.length === 0 ? [] : [`no estimate for ${counted(unknown.length, 'guest')}`]),
+  ]
+  const others = rooms.filter(({storage}) => storage !== name).map((room) => storageLabel(room))
+  const elsewhere = others.length === 0 ? '' : `; guests that cannot use ${name} go to ${others.join(', ')}`
   const needed = rooms.reduce((sum, room) => sum + room.neededBytes, 0)
   const free = own
     .filter((_, index) => index === 0 || first?.shared !== true)
     .reduce((sum, {totalBytes = 0, usedBytes = 0}) => sum + totalBytes - usedBytes, 0)
-  const fits = missing > 0 ? `${formatSize(missing)} are missing` : 'they fit'
   const isLocal = first?.shared !== true && first?.type !== 'pbs'
   return {
     value: name,
-    text: `${name}  ${formatSize(free)} free, ${fits}`,
-    details: `the backups will need about ${formatSize(needed)}${isLocal ? '; they are on the nodes themselves, and would be lost with them' : ''}`,
+    text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'they fit'}`,
+    details: `the backups will need about ${formatSize(needed)}${elsewhere}${isLocal ? '; they are on the nodes themselves, and would be lost with them' : ''}`,
   }
 }
 

@@ -1,0 +1,46 @@
+import type {Guest} from '../../../domain/guest.js'
+import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {roomOn, type StorageRoom} from '../../estimate/room.js'
+import type {ServiceEstimate} from '../../estimate/storage.js'
+import {leftOut} from '../../file/guests-of.js'
+import {draftOf} from '../../hosts/proxmox.js'
+
+/** The facts about the cluster that the questions need. */
+export interface Surroundings {
+  readonly guests: readonly Guest[]
+  readonly storages: readonly NodeStorage[]
+  /** The storage that is used by default. */
+  readonly best?: string | undefined
+  /** The space that the backups of each guest need. */
+  readonly estimates: readonly ServiceEstimate[]
+}
+
+interface Space {
+  /** Every storage that would get backups. */
+  readonly rooms: readonly StorageRoom[]
+  /** Services whose size or destination is unknown, so that they are missing from `rooms`. */
+  readonly unknown: readonly string[]
+}
+
+/**
+ * Checks whether the backups fit, with each guest on the storage that the new config file would give it. Both the question about
+ * the storage and the final warning use this, so that they cannot disagree.
+ * @param storage the chosen storage; by default the best one
+ * @param except names, VMIDs or selectors of excluded guests
+ */
+export function spaceFor(cluster: Surroundings, storage: string | undefined, except: readonly string[]): Space {
+  const draft = draftOf(cluster, storage, [])
+  const isExcluded = leftOut([...except])
+  const services = draft.services.flatMap((service) => {
+    const guest = cluster.guests.find(({vmid}) => vmid === service.vmid)!
+    if (isExcluded(guest)) return []
+    const estimate = cluster.estimates.find((found) => found.service === service.name)
+    const place = {storage: service.storage ?? draft.storage ?? '', node: guest.node}
+    return {name: service.name, placed: estimate === undefined ? [] : [{...estimate, place}]}
+  })
+  const all = services.flatMap(({placed}) => placed)
+  return {
+    rooms: roomOn(cluster.storages, all),
+    unknown: services.filter(({placed}) => roomOn(cluster.storages, placed).length === 0).map(({name}) => name),
+  }
+}

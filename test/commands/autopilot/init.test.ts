@@ -1,0 +1,104 @@
+import {expect} from 'chai'
+import {initQuestions} from '../../../src/autopilot/cli/init/questions.js'
+import type {ServiceEstimate} from '../../../src/autopilot/estimate/storage.js'
+import type {Guest} from '../../../src/domain/guest.js'
+import type {NodeStorage} from '../../../src/domain/storage/storage.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {runCommand} from '../../helpers/run-command.js'
+
+describe('autopilot init with a config file for another cluster', () => {
+  let trial: TestCluster
+  let real: TestCluster
+  let folder: ConfigFolder
+  before(async () => {
+    trial = await startCluster()
+    real = await startCluster()
+  })
+  after(() => Promise.all([trial.stop(), real.stop()]))
+  beforeEach(async () => {
+    folder = new ConfigFolder()
+    await logIn('trial', trial)
+    expect((await init()).exitCode).to.equal(0)
+  })
+  afterEach(() => folder.remove())
+
+  const init = (...flags: string[]) =>
+    runCommand(['autopilot', 'init', '-o', 'table', ...flags], {configDir: folder.path})
+  async function logIn(context: string, {simulator}: TestCluster, more = ['--use']): Promise<void> {
+    const {fingerprint, tokenId, tokenSecret, url} = simulator
+    const flags = ['--name', context, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-stdin']
+    const options = {configDir: folder.path, stdin: tokenSecret}
+    const {exitCode, stderr} = await runCommand(['auth', 'login', url, ...flags, ...more], options)
+    expect(exitCode, stderr).to.equal(0)
+  }
+
+  it('names both contexts and the flag that switches, instead of saying that the file is up to date', async () => {
+    await logIn('home', real)
+    const {stderr, stdout} = await init()
+    expect(stdout).to.contain('still backs up context "trial"').and.not.to.contain('up to date')
+    expect(stderr).to.contain('not context "home"').and.to.contain('homelab autopilot init --replace')
+    await init('--replace')
+    expect(folder.read('homelab-autopilot.yaml')).to.contain('hypervisor: {context: home}')
+    expect((await init()).stdout).to.contain('is up to date')
+  })
+
+  it('notices a login to a real cluster while the simulator is still the current context', async () => {
+    folder.write('state/simulators/trial/instance.json', '{}')
+    expect((await init()).stdout).to.contain('is up to date')
+    await logIn('home', real, [])
+    const {stderr, stdout} = await init()
+    expect(stdout).to.contain('still backs up the simulator')
+    expect(stderr).to.contain('homelab autopilot init --replace --context home')
+    await init('--replace', '--context', 'home')
+    expect((await init()).stderr, 'no offer to switch back').to.equal('')
+  })
+
+  it('refuses to update the file from the cluster of --context', async () => {
+    await logIn('home', real)
+    const {exitCode, stderr} = await init('--context', 'home')
+    expect(exitCode).to.equal(6)
+    expect(stderr).to.contain('homelab autopilot init --replace --context home')
+  })
+
+  it('accepts a second login to the same cluster', async () => {
+    await logIn('admin', trial)
+    const {stderr, stdout} = await init()
+    expect(stdout).to.contain('is up to date')
+    expect(stderr).to.equal('')
+  })
+})
+
+describe('the question of autopilot init about the storage', () => {
+  const GIB = 1024 ** 3
+  const guest = (vmid: number, name: string, node: string): Guest => {
+    return {vmid, name, node, type: 'qemu', status: 'running', template: false, tags: ['dev']}
+  }
+  const storage = (name: string, node: string, gib: number): NodeStorage => {
+    const shared = name === 'nas'
+    return {storage: name, node, shared, available: true, content: ['backup'], totalBytes: gib * GIB, usedBytes: 0}
+  }
+  const estimate = (service: string, place: object): ServiceEstimate =>
+    ({service, place, backups: {now: 0}, vzdump: {nowBytes: 0, fullBytes: 100 * GIB}}) as ServiceEstimate
+  const cluster = {
+    guests: [guest(100, 'db', 'pve1'), guest(101, 'ci', 'pve3')],
+    storages: [storage('nas', 'pve1', 1000), storage('local', 'pve3', 40)],
+    estimates: [estimate('db', {storage: 'nas', node: 'pve1'}), estimate('ci', {storage: 'local', node: 'pve3'})],
+  }
+  async function firstChoice(...given: Parameters<typeof initQuestions>): Promise<string | undefined> {
+    const question = initQuestions(...given).find(({key}) => key === '--storage')
+    return (await question?.choices?.({}))?.[0]?.text
+  }
+
+  it('counts the guests whose node cannot use the storage', async () => {
+    expect(await firstChoice(cluster)).to.match(/^nas .* 60 GiB are missing on local on pve3$/)
+  })
+
+  it('does not count the guests that --except excludes', async () => {
+    for (const except of ['ci', '101', 'name~^c']) expect(await firstChoice(cluster, [except])).to.match(/they fit$/)
+  })
+
+  it('does not say that backups of unknown size fit', async () => {
+    expect(await firstChoice({...cluster, estimates: []})).to.match(/no estimate for 2 guests$/)
+  })
+})

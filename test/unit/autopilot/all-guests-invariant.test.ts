@@ -1,0 +1,203 @@
+import {expect} from 'chai'
+import fc from 'fast-check'
+import {ok, okAsync} from 'neverthrow'
+import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import type {RawAutopilot} from '../../../src/autopilot/file/schema.js'
+import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
+import {AllGuests} from '../../../src/autopilot/hosts/all-guests.js'
+import {isGuestService} from '../../../src/autopilot/services/list.js'
+import type {KnownGuest} from '../../../src/autopilot/settings/known-guest.js'
+import {guestSelector, type ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import type {Guest, GuestType} from '../../../src/domain/guest.js'
+import {resolveGuest} from '../../../src/services/lookup/guests.js'
+import type {Pve} from '../../../src/repositories/pve.js'
+import {memoryDatabase} from '../../helpers/memory-database.js'
+
+const FILE = '/etc/homelab-autopilot.yaml'
+const READING = {file: FILE, home: '/', env: {}, uid: 0, signal: new AbortController().signal, timeZone: 'UTC'}
+
+interface RealGuest {
+  readonly vmid: number
+  readonly type: GuestType
+  readonly name?: string | undefined
+  /** Empty for a guest without a UUID or MAC address. */
+  readonly identity: string
+  readonly template?: boolean
+  readonly isOffline?: boolean
+}
+
+/** Returns a guest as the cluster lists it. Of a guest on an offline node, it knows only the VMID and type. */
+function reported({isOffline, name, template = false, type, vmid}: RealGuest): Guest {
+  const guest: Guest = {vmid, type, node: 'pve1', status: 'unknown', template: false, tags: []}
+  return isOffline ? guest : {...guest, status: 'running', template, ...(name !== undefined && {name})}
+}
+
+/** Refreshes the guests as a command does, records a backup of each service, and returns the services. */
+async function refresh(
+  state: AutopilotState,
+  guests: readonly RealGuest[],
+  file: object,
+): Promise<readonly ServiceSettings[]> {
+  const raw = {guests: 'all', ...file} as RawAutopilot
+  // Plain objects, because thousands of stubs would make the property test slow.
+  const repository = {
+    current: () => okAsync({nodes: [], storages: [], guests: guests.map(reported)}),
+    isFree: () => okAsync(true),
+    config({vmid}: Guest) {
+      const {identity} = guests.find((guest) => guest.vmid === vmid)!
+      return okAsync(identity === '' ? {} : {smbios1: `uuid=${identity}`, net0: `hwaddr=${identity}`})
+    },
+  }
+  const pve = {repository: () => repository} as unknown as Pve
+  const autopilot = {settings: autopilotSettings(raw, [], READING), state, signal: READING.signal} as Autopilot
+  const refreshed = await new AllGuests(autopilot).refresh(ok(pve))
+  expect(refreshed.isOk()).to.equal(true)
+  const {services} = autopilotSettings(raw, [], READING, state.guests(FILE))
+  for (const {name} of services) state.putBackup({id: name, service: name, run: 'r', time: 0, sizeBytes: 1}, 'verified')
+  return services
+}
+
+/** Returns the names of the services whose backup would find this guest. */
+function servicesOf(vmid: number, services: readonly ServiceSettings[], guests: readonly RealGuest[]): string[] {
+  const finds = (service: ServiceSettings): boolean =>
+    resolveGuest(guests.map(reported), ...guestSelector(service)).unwrapOr(undefined)?.vmid === vmid
+  return services.filter((service) => service.backup && isGuestService(service) && finds(service)).map(({name}) => name)
+}
+
+const newState = async (): Promise<AutopilotState> => new AutopilotState(await memoryDatabase(), () => 0, process.pid)
+
+describe('guests: all', () => {
+  const names = fc.constantFrom(
+    undefined,
+    'db',
+    'db',
+    'web',
+    'photos',
+    'skip',
+    'db-101',
+    'vm-101',
+    '102',
+    '../a b',
+    '$',
+  )
+  const vmids = fc.integer({min: 100, max: 104})
+  const types = fc.constantFrom<GuestType>('qemu', 'qemu', 'lxc')
+  const listed = fc.subarray([
+    {name: 'db', type: 'vm'},
+    {name: 'web', type: 'vm', vmid: 100},
+    {name: 'db-101', type: 'lxc'},
+  ])
+  const change = fc.record({
+    kind: fc.constantFrom('create', 'create', 'create', 'rename', 'rename', 'delete', 'template', 'outage', 'edit'),
+    vmid: vmids,
+    type: types,
+    name: names,
+    hasIdentity: fc.boolean(),
+    listed,
+  })
+  // Any state that an earlier version may have left, including existing guests that are marked as gone.
+  const oldState = fc.uniqueArray(
+    fc.record({
+      service: fc.constantFrom('db', 'web', 'scratch', 'db-101', 'vm-101'),
+      vmid: vmids,
+      type: types,
+      name: fc.constantFrom('db', 'web', 'scratch'),
+      identity: fc.constantFrom('', 'id-0', 'id-1'),
+      isGone: fc.boolean(),
+    }),
+    {selector: ({service}) => service},
+  )
+
+  it('makes every guest exactly one service after each refresh, unless it is excluded', async () => {
+    const rounds = fc.array(fc.array(change, {minLength: 1, maxLength: 3}), {minLength: 1, maxLength: 10})
+    const property = fc.asyncProperty(oldState, listed, rounds, async (old, firstListed, allChanges) => {
+      const state = await newState()
+      const rest = {node: 'pve1', status: 'running', template: false, tags: [], hasRun: true} as const
+      state.setGuests(
+        FILE,
+        old.map((entry) => ({...rest, ...entry})),
+      )
+      const cluster = new Map<number, RealGuest>()
+      let own = firstListed
+      let created = 0
+      for (const changes of allChanges) {
+        for (const {hasIdentity, kind, listed: edited, name, type, vmid} of changes) {
+          const guest = cluster.get(vmid)
+          if (kind === 'create') cluster.set(vmid, {vmid, type, name, identity: hasIdentity ? `id-${created++}` : ''})
+          else if (kind === 'edit') own = edited
+          else if (guest === undefined || kind === 'delete') cluster.delete(vmid)
+          else if (kind === 'rename') cluster.set(vmid, {...guest, name})
+          else if (kind === 'template') cluster.set(vmid, {...guest, template: true})
+          else cluster.set(vmid, {...guest, isOffline: !guest.isOffline})
+        }
+
+        const guests = [...cluster.values()]
+        const photos = {name: 'photos', type: 'generic', backup_paths: ['/srv']}
+        const file = {except: ['skip', 104], services: [...own, photos]}
+        const services = await refresh(state, guests, file)
+        const serviceNames = services.map(({name}) => name)
+        expect(serviceNames).to.deep.equal([...new Set(serviceNames)])
+        for (const name of serviceNames) expect(name).to.match(/^[A-Za-z\d][\w.-]*$/)
+        const known = state.guests(FILE)
+        for (const {identity, isOffline, name, template, type, vmid} of guests) {
+          if (template) continue
+          const entries = known.filter((entry) => entry.vmid === vmid && entry.type === type)
+          const lastName = isOffline ? entries.find(({isGone}) => !isGone)?.name : name
+          if (vmid === 104 || lastName === 'skip') continue
+          // The config file itself can select one guest twice: by its VMID, and by its name.
+          const isListedTwice = vmid === 100 && name === 'db' && own.some((service) => service.name === 'web')
+          const found = servicesOf(vmid, services, guests)
+          expect(found.length, `services of ${vmid}: ${found.join(', ')}`).to.be.within(1, isListedTwice ? 2 : 1)
+          if (identity !== '' && !isOffline)
+            expect(entries.filter((entry) => entry.isGone && entry.identity === identity)).to.deep.equal([])
+        }
+
+        const again = await refresh(state, guests, file)
+        expect(again, 'a second refresh changes nothing').to.have.deep.members([...services])
+      }
+    })
+    await fc.assert(property, {numRuns: 150, seed: 1})
+  })
+
+  const db: RealGuest = {vmid: 100, type: 'qemu', name: 'db', identity: 'a'}
+  const scratch: RealGuest = {vmid: 103, type: 'qemu', name: 'scratch', identity: 'b'}
+  const LISTS_DB = {services: [{name: 'db', type: 'vm'}]}
+  const owners = async (state: AutopilotState, guests: readonly RealGuest[]): Promise<string[]> => {
+    const services = await refresh(state, guests, LISTS_DB)
+    return services.map(({isGone, name, vmid}) => `${name} ${isGone ? 'gone' : vmid}`)
+  }
+
+  it('keeps a listed service with its guest while another guest has the same name', async () => {
+    const state = await newState()
+    for (const name of ['scratch', 'db', 'scratch'])
+      expect(await owners(state, [db, {...scratch, name}]), name).to.have.members(['db 100', 'scratch 103'])
+  })
+
+  it('moves a listed service to the guest that replaces its renamed guest', async () => {
+    const state = await newState()
+    await owners(state, [db])
+    const renamed = {...db, name: 'db-old'}
+    expect(await owners(state, [renamed])).to.deep.equal(['db 100'])
+    expect(await owners(state, [renamed, {...scratch, name: 'db'}])).to.have.members(['db 103', 'db-old 100'])
+  })
+
+  it('repairs a state database in which an existing guest is marked as gone', async () => {
+    const state = await newState()
+    const entry = {...reported(scratch), identity: 'b', hasRun: true}
+    const broken: KnownGuest[] = [
+      {...entry, service: 'scratch', isGone: true},
+      {...entry, service: 'db', isGone: false},
+    ]
+    state.setGuests(FILE, broken)
+    expect(await owners(state, [db, scratch])).to.have.members(['db 100', 'scratch 103'])
+  })
+
+  it('tells two nameless VMs with the same VMID apart', async () => {
+    const state = await newState()
+    const nameless = {...scratch, name: undefined}
+    expect(await owners(state, [db, nameless])).to.include('vm-103 103')
+    const after = await owners(state, [db, {...nameless, identity: 'c'}])
+    expect(after).to.have.members(['db 100', 'vm-103 gone', 'vm-103-2 103'])
+  })
+})

@@ -63,7 +63,9 @@ In an existing file, it adds what is new, and comments out guests that were dele
       ...{context: context?.name, hosted, root, except: except ?? [], updates},
       ...{channels, copies: copiesOf(flags, environment)},
     })
-    await this.tryChannel(await this.unwrap(this.load({file, text})), topicOf(channels))
+    const settings = await this.unwrap(this.load({file, text}))
+    await this.warnOfSimulator(settings)
+    await this.tryChannel(settings, topicOf(channels))
     if (!(await this.create(file, text))) return this.present({file, written: false}, {text: 'nothing was written'})
     const {services: all = [], storage} = draft ?? {}
     const guests = all.filter(({name, vmid}) => !except?.some((one) => one === name || one === String(vmid)))

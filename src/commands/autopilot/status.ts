@@ -58,7 +58,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     for (const reminder of autopilot.part(CopyRuns).reminders(copies)) this.note(reminder)
     await this.deliver(autopilot)
     const processId = state.daemonProcess(settings.file)
-    this.note(daemonText(processId, this.fileWords))
+    if (this.format === 'table') this.note(daemonText(processId, this.fileWords))
     const daemon = processId === undefined ? 'stopped' : 'running'
     const all = serviceStatus(settings, state, timing.now(), health.last()).map((row) => ({...row, daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])

@@ -50,6 +50,7 @@ describe('autopilot init with a config file for another cluster', () => {
     const {stderr, stdout} = await init()
     expect(stdout).to.contain('still backs up the simulator')
     expect(stderr).to.contain('homelab autopilot init --replace --context home')
+    expect((await init('--replace')).stderr).to.contain('backs up the simulator')
     await init('--replace', '--context', 'home')
     expect((await init()).stderr, 'no offer to switch back').to.equal('')
   })

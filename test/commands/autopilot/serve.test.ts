@@ -125,14 +125,14 @@ describe('autopilot serve', () => {
 
   it('is reported by autopilot status as long as its process exists', async () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), 'services: [{name: a, type: generic, backup: false}]')
-    const status = () => runCommand(['autopilot', 'status', '--json'], {configDir: home})
+    const status = () => runCommand(['autopilot', 'status', '--columns', 'name,daemon'], {configDir: home})
     const before = await status()
-    expect(before.json()[0].daemon).to.equal('stopped')
+    expect(before.stdout).to.match(/^a\s+stopped$/m)
     expect(before.stderr).to.match(/no daemon is running.*homelab autopilot install --start/)
     await serve(() => {})
     // The daemon ran in the process of this test, which is still alive.
     const after = await status()
-    expect(after.json()[0].daemon).to.equal('running')
+    expect(after.stdout).to.match(/^a\s+running$/m)
     expect(after.stderr).to.contain(`the daemon is running (process ${process.pid})`)
   })
 

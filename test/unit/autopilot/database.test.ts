@@ -27,7 +27,13 @@ describe('the state database', () => {
         for (const name of ['parts', 'trace', 'problem', 'checksum'])
           database.run(`alter table backups drop column ${name}`)
         database.run('alter table steps drop column phases')
-        for (const what of ['index outbox_by_subject', 'table subjects', 'table mutes', 'table guests'])
+        for (const what of [
+          'index outbox_by_subject',
+          'table subjects',
+          'table mutes',
+          'table guests',
+          'table daemons',
+        ])
           database.run(`drop ${what}`)
         for (const name of ['phase', 'cause', 'subject', 'seen', 'is_doubtful'])
           database.run(`alter table outbox drop column ${name}`)

@@ -175,6 +175,12 @@ export abstract class InitCommand extends AutopilotCommand {
     )
   }
 
+  /** Warns if a new file is for the simulator, although the user has logged in to a real cluster. */
+  protected async warnOfSimulator(settings: AutopilotSettings): Promise<void> {
+    const mismatch = await clusterMismatch(this.environment, settings, this.globals.context)
+    if (mismatch?.context !== undefined) await this.offerSwitch(settings, mismatch, false)
+  }
+
   /**
    * Offers to switch to another cluster, and returns true if that was done. It takes a new file, because the guests and storages
    * in a file belong to one cluster. Without a terminal, warns and names the command.

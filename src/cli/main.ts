@@ -6,6 +6,7 @@ import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core
  * @param argv the arguments after the program's name
  */
 export async function main(load: Interfaces.LoadOptions, argv: string[]): Promise<void> {
+  if (argv[0] === '__watchdog') return (await import('./entry/watchdog.js')).watchdogMain()
   // NODE_ENV=development would make oclif look for TypeScript sources.
   settings.enableAutoTranspile = false
   watchProcess(argv)

@@ -8,7 +8,9 @@ import {CHECK_NAMES, DoctorService} from '../services/doctor/doctor.js'
 
 interface DoctorReport {
   readonly findings: readonly Finding[]
-  readonly summary: Readonly<Record<'errors' | 'infos' | 'warnings', number>> & {readonly checks: readonly CheckName[]}
+  readonly summary: Readonly<Record<'errors' | 'infos' | 'unchecked' | 'warnings', number>> & {
+    readonly checks: readonly CheckName[]
+  }
 }
 
 /** Maximum number of findings shown for each check, so that the report fits on a screen. */
@@ -17,7 +19,7 @@ const TIMEOUT_MS = 8000
 
 export default class Doctor extends BaseCommand<DoctorReport> {
   static override summary = 'Find problems of the cluster, and the commands that fix them.'
-  static override description = `Checks ${CHECK_NAMES.join(', ')}; changes nothing. The exit code is 10 if there are errors.`
+  static override description = `Checks ${CHECK_NAMES.join(', ')}; changes nothing. The exit code is 10 if there are errors, or if something could not be checked.`
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --check backups,snapshots',
@@ -43,8 +45,9 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     this.progress.start('check the cluster')
     const findings = await doctor.examine(checks)
     const count = (severity: Severity) => findings.filter((finding) => finding.severity === severity).length
-    const summary = {errors: count('error'), warnings: count('warning'), infos: count('info'), checks}
-    if (summary.errors > 0) this.endWith(EXIT_CODES['check-failed'])
+    const unchecked = findings.filter((finding) => finding.unchecked).length
+    const summary = {errors: count('error'), warnings: count('warning'), infos: count('info'), unchecked, checks}
+    if (summary.errors > 0 || unchecked > 0) this.endWith(EXIT_CODES['check-failed'])
     const {columns, isTTY} = this.runtime.stdout
     const text = findingsText(findings, {
       most: flags.check === undefined ? MOST : Infinity,

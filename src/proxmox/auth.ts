@@ -11,6 +11,8 @@ export interface Authenticator {
   rejected(headers: Readonly<Record<string, string>>): boolean
   /** Secrets to remove from errors and logs. */
   secrets(): readonly string[]
+  /** The ticket of the current login, if there is one. It is accepted as a password, without a second factor. */
+  ticket?(): string | undefined
 }
 
 /** An API token: one header, no CSRF token, nothing to renew. */

@@ -3,12 +3,13 @@ import {proxmoxApi, type Proxmox} from 'proxmox-api'
 
 import {systemClock} from '../domain/time/clock.js'
 import type {Terminal} from '../domain/shell/terminal.js'
+import {Secret} from '../domain/text/secret.js'
 import type {Params} from './encode.js'
 import type {EndpointInfo} from './endpoints.js'
 import {Engine, type EngineDeps, type RequestOptions, type UploadOptions} from './engine.js'
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
-import type {ConnectionSettings} from './settings.js'
+import type {ConnectionSettings, Credentials, Session} from './settings.js'
 import type {TerminalAddress, TerminalOptions} from './terminal.js'
 import type {UploadForm} from './upload.js'
 
@@ -38,6 +39,8 @@ export interface Connection {
   serverTime(): number
   /** Learns the addresses and fingerprints of all nodes with two requests. */
   learnEndpoints(): ResultAsync<readonly EndpointInfo[], RequestError>
+  /** Exports endpoints and login for `resumeSession`. */
+  session(): Promise<Session>
   /** Aborts all requests and closes all connections. */
   close(): void
 }
@@ -74,8 +77,23 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
       request('get', '/cluster/status')
         .andThen(() => request('get', '/nodes'))
         .map(() => engine.endpoints.list()),
+    session: () => engine.session(),
     close: () => engine.close(),
   }
+}
+
+/** Opens a connection with the endpoints and login of another one. It never prompts, and reads and writes no files. */
+export function resumeSession({endpoints, learned, login, trust}: Session, deps: ConnectionDeps): Connection {
+  return openConnection(
+    {endpoints, trust, ...(login !== undefined && {credentials: credentialsOf(login)})},
+    {...deps, endpointMemory: {load: () => learned, save: () => {}}},
+  )
+}
+
+function credentialsOf({kind, name, secret}: NonNullable<Session['login']>): Credentials {
+  return kind === 'token'
+    ? {kind, id: name, secret: new Secret(secret)}
+    : {kind, username: name, password: new Secret(secret)}
 }
 
 /** The engine only throws RequestError. Anything else is a bug, and must not look like a reply. */

@@ -51,7 +51,7 @@ export class EndpointList {
       this.#failed = {...known.failed}
     }
 
-    this.#saved = JSON.stringify(this.#knowledge())
+    this.#saved = JSON.stringify(this.knowledge())
   }
 
   /** The endpoint that answered last. */
@@ -215,17 +215,18 @@ export class EndpointList {
     }
   }
 
-  #knowledge(): EndpointKnowledge {
+  /** The addresses and fingerprints that were learned from the cluster. */
+  knowledge(): EndpointKnowledge {
     const anchor = this.#anchor
     return {...(anchor !== undefined && {anchor}), nodes: this.#nodes, pins: this.#pins, failed: this.#failed}
   }
 
   #save(): void {
     if (!this.#memory) return
-    const text = JSON.stringify(this.#knowledge())
+    const text = JSON.stringify(this.knowledge())
     if (text === this.#saved) return
     this.#saved = text
-    this.#memory.save(this.#knowledge())
+    this.#memory.save(this.knowledge())
   }
 }
 

@@ -9,7 +9,7 @@ import {readReply, type Reply} from './reply.js'
 import {RequestError, type Attempt, type Method, type NotConnectedReason, type Problem} from './request-error.js'
 import {locksFirst, retryPause} from './retry.js'
 import type {AskSecondFactor} from './second-factor.js'
-import type {ConnectionSettings} from './settings.js'
+import type {ConnectionSettings, Session} from './settings.js'
 import {tellingIfSlow, type OnSlowAnswer} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
 import type {Channel} from './web-socket.js'
@@ -192,6 +192,16 @@ export class Engine {
   /** The server's clock in ms since 1970, calculated from its last reply. Our own clock if the two are about the same. */
   serverTime(): number {
     return this.#deps.clock.now() + this.#serverAheadMs
+  }
+
+  async session(): Promise<Session> {
+    const {credentials, endpoints, trust} = this.#settings
+    const session = {endpoints, trust, learned: this.endpoints.knowledge()}
+    if (credentials === undefined) return session
+    if (credentials.kind === 'token')
+      return {...session, login: {kind: 'token', name: credentials.id, secret: credentials.secret.reveal()}}
+    const secret = (await this.#authenticator)?.ticket?.() ?? credentials.password.reveal()
+    return {...session, login: {kind: 'password', name: credentials.username, secret}}
   }
 
   /** Closes all connections at once, so that the process can exit. */

@@ -1,4 +1,5 @@
 import type {Secret} from '../domain/text/secret.js'
+import type {EndpointKnowledge} from './endpoint-memory.js'
 
 /** How to verify the server: by the SHA-256 fingerprint of its certificate, by the CA that signed it (PEM text), or by the CAs of the system. */
 export type Trust = PinnedTrust | {readonly kind: 'ca'; readonly pem: string} | {readonly kind: 'system'}
@@ -44,4 +45,11 @@ export interface ConnectionSettings {
   readonly maxConnections?: number
   /** Maximum size of a response. Default: 128 MiB. */
   readonly maxAnswerBytes?: number
+}
+
+/** The state of a connection as JSON values, for another process. Contains a secret in plain text: send it only through a pipe. */
+export interface Session extends Pick<ConnectionSettings, 'endpoints' | 'trust'> {
+  readonly learned: EndpointKnowledge
+  /** `name` is the token ID or the user name; `secret` is the token secret or a ticket. */
+  readonly login?: {readonly kind: Credentials['kind']; readonly name: string; readonly secret: string}
 }

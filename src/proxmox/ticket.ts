@@ -62,6 +62,10 @@ export class TicketAuthenticator implements Authenticator {
     return [this.#password, ...this.#codes, ...(ticket ? [ticket.ticket, ticket.csrf] : [])]
   }
 
+  ticket(): string | undefined {
+    return this.#ticket?.ticket
+  }
+
   /** Returns a valid ticket. Parallel requests share one login. */
   async #current(): Promise<Ticket> {
     const held = this.#ticket

@@ -117,6 +117,59 @@ for (const pveVersion of RELEASES) {
       expect((await coverage('later')).result[0]).to.include({coverage: 'none', type: 'qemu'})
     })
 
+    /** Backs up a guest with another identity, as another server with the same VMID does on a shared NAS. */
+    const backUpStranger = async (vmid: number, identity: Record<string, string>) => {
+      const guests = cluster.simulator.world.store.of('guests')
+      const {config} = guests.get(vmid)!
+      await cluster.simulator.advance(2)
+      guests.update(vmid, {config: {...config, ...identity}})
+      await done('backup', 'run', String(vmid), '--storage', 'nas')
+      guests.update(vmid, {config})
+    }
+    const OTHER_VM = {smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}
+    const doctor = async () => {
+      const {exitCode, json} = await cluster.run(['doctor', '--check', 'backups', '--json'])
+      const findings: {message: string; subject: string}[] = json().findings
+      return {exitCode, subjectOf: (text: string) => findings.find(({message}) => message === text)?.subject}
+    }
+
+    it('ignores backups of another server with the same VMID and name', async () => {
+      await done('backup', 'run', 'db', '--storage', 'nas')
+      await backUpStranger(100, OTHER_VM)
+      await backUpStranger(101, OTHER_VM)
+      await backUpStranger(201, {net0: 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:99:99:99,type=veth'})
+      const {exitCode, result, stderr} = await coverage('db', 'git', 'proxy', '--max-age', '26h')
+      expect(result.map(({coverage: state}: Row) => state)).to.deep.equal(['ok', 'none', 'none'])
+      expect(result[0].foreignBackups).to.have.length(1).and.not.to.include(result[0].newest.volume)
+      expect(stderr).to.contain('git: ignoring backups of another guest with VMID 101')
+      expect(exitCode).to.equal(10)
+      expect((await doctor()).subjectOf('no backup')).to.equal('git, ci, scratch, dns, proxy, playground')
+    })
+
+    it('does not overwrite a guest with the latest backup of another server', async () => {
+      await backUpStranger(103, OTHER_VM)
+      const {result} = await run('backup', 'restore', 'scratch@latest', '--in-place', '--yes')
+      expect(result).to.have.nested.property('error.details.reason', 'other-guest')
+    })
+
+    it('counts the backup of a container that was renamed and got another NIC', async () => {
+      await done('backup', 'run', 'proxy', '--storage', 'nas')
+      const guests = cluster.simulator.world.store.of('guests')
+      const net1 = 'name=eth1,bridge=vmbr0,hwaddr=BC:24:11:99:99:99,type=veth'
+      guests.update(201, {config: {...guests.get(201)!.config, hostname: 'edge', net1}})
+      expect((await coverage('201')).result[0]).to.include({coverage: 'ok'})
+    })
+
+    it('gives no all-clear for a backup whose owner cannot be read', async () => {
+      await done('backup', 'run', 'git', '--storage', 'nas')
+      const answer = {status: 500, reason: 'unable to extract', contentType: '', body: ''}
+      cluster.meddle = ({path}) => (path.includes('extractconfig') ? {answer} : undefined)
+      expect((await coverage('git')).result[0]).to.include({coverage: 'unknown'})
+      const {exitCode, subjectOf} = await doctor()
+      expect([exitCode, subjectOf('not checked on git')]).to.deep.equal([10, 'backups'])
+      expect(subjectOf('no backup')).not.to.contain('git')
+    })
+
     it('says which disks are left out, and takes templates in on request', async () => {
       const guests = cluster.simulator.world.store.of('guests')
       const db = guests.get(100)!

@@ -112,6 +112,37 @@ describe('doctor', () => {
     expect(seen((await examine([...checks, '--skip', 'backups'], separated)).findings)).to.deep.equal([])
   })
 
+  for (const [check, request] of [
+    ['snapshots', '/qemu/100/snapshot'],
+    ['smart', '/disks/smart'],
+    ['jobs', '/nodes/pve2/tasks'],
+  ] as const) {
+    it(`exits with 10 if the check ${check} cannot read ${request}`, async () => {
+      await run(['proxmox', 'job', 'create', 'git', '--schedule', '02:00', '--storage', 'nas'])
+      const answer = {status: 500, reason: 'broken', contentType: '', body: ''}
+      cluster.meddle = ({path}) => (path.includes(request) ? {answer} : undefined)
+      const {exitCode, findings, summary} = await examine(['--check', check])
+      cluster.meddle = undefined
+      expect(findings[0]).to.include({check, unchecked: true})
+      expect(summary).to.include({errors: 0, unchecked: findings.length})
+      expect(exitCode).to.equal(10)
+    })
+  }
+
+  it('reports the nodes that a single check has skipped', async () => {
+    await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})
+    const {exitCode, findings} = await examine(['--check', 'snapshots'])
+    expect([exitCode, findings.map(({message}) => message)]).to.deep.equal([10, ['not checked on pve2']])
+  })
+
+  it('gives no all-clear for guests that the login cannot see', async () => {
+    const {exitCode, findings} = await examine(['--check', 'snapshots'], {
+      HOMELAB_TOKEN_ID: 'automation@pve!separated',
+      HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000003',
+    })
+    expect([exitCode, findings.at(-1)?.message]).to.deep.equal([10, 'not checked: missing permission'])
+  })
+
   it('has one finding without a connection', async () => {
     const {exitCode, findings} = await examine([], {HOMELAB_ENDPOINTS: 'https://127.0.0.1:1'})
     expect(seen(findings)).to.deep.equal(['error connection: server'])

@@ -3,9 +3,10 @@ import {captureOutput} from '@oclif/test'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {Readable} from 'node:stream'
+import {PassThrough, Readable} from 'node:stream'
 import {fileURLToPath} from 'node:url'
 
+import {runWatchdog} from '../../src/cli/entry/watchdog.js'
 import {fullWords} from '../../src/cli/main.js'
 import {processRuntime, type Runtime, type StopSignal} from '../../src/cli/process/runtime.js'
 
@@ -98,6 +99,12 @@ async function execute(
     onStdoutClosed: () => () => {},
     setExitCode(code) {
       exitCode = code
+    },
+    // In this process, because it must use the same clock as the command.
+    startWatchdog() {
+      const [stdin, stdout] = [new PassThrough(), new PassThrough()]
+      void runWatchdog(stdin, stdout, runtime).finally(() => stdout.end())
+      return {stdin, stdout}
     },
     ...options.runtime,
   }

@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
-import {identityOf} from '../settings/known-guest.js'
+import {isSameGuest} from '../../domain/guest/identity.js'
 import {markOf, runIn} from '../../domain/backup/autopilot-mark.js'
 import type {OtherBackup, ServiceBackup} from '../settings/run.js'
 import {guestSelector, type BackupSettings, type ServiceSettings} from '../settings/settings.js'
@@ -197,8 +197,7 @@ export class GuestBackups extends Service implements BackupStore {
     const config = (await this.guests.config(guest)).unwrapOr({} as Record<string, unknown>)
     const saved = (await this.pve.repository(BackupRepository).config(last.node, last.volume)).unwrapOr('')
     // Only its identity tells a renamed guest from another one: a clone is as old as its template.
-    const identity = identityOf(guest.type, config)
-    if (identity !== '' && identity === identityOf(guest.type, parseSavedConfig(saved).values)) return ok(undefined)
+    if (isSameGuest(guest.type, config, parseSavedConfig(saved).values)) return ok(undefined)
     return fail('conflict', `VMID ${service.vmid} of ${service.name} was ${name}, and is ${guestLabel(guest)} now`, {
       hint: `Correct the VMID in the autopilot file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
     })

@@ -7,7 +7,8 @@ import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
-import {identityOf, isTestGuest, nextGuests, type KnownGuest, type SeenGuest} from '../settings/known-guest.js'
+import {identityOf} from '../../domain/guest/identity.js'
+import {isTestGuest, nextGuests, type KnownGuest, type SeenGuest} from '../settings/known-guest.js'
 
 const READS = 8
 

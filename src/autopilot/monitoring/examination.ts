@@ -35,7 +35,9 @@ export class Examination {
     // Without a connection, this is the only finding, and the health checks report it.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
-    if (withSmart && !failed.includes('smart')) this.smartAt = timing.now()
+    // A single disk without SMART values must not wake all other disks at every run.
+    const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
+    if (withSmart && !isSmartFailed) this.smartAt = timing.now()
     const unchecked = new Set([...failed, ...(withSmart ? [] : ['smart'])])
     state.transaction(() => this.report(found, unchecked))
   }

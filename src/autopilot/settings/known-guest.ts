@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {guestsCalled, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestsCalled, type Guest} from '../../domain/guest.js'
 import {parseSelector} from '../../domain/guest/choose.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 
@@ -117,14 +117,6 @@ export function nextGuests(
 function isSame({identity, name, type, vmid}: KnownGuest, guest: SeenGuest): boolean {
   const isKnown = identity !== undefined && identity !== ''
   return vmid === guest.vmid && type === guest.type && (name === guest.name || (isKnown && identity === guest.identity))
-}
-
-/** Returns the identity of a guest. Renaming, migrating and restoring it do not change that, but copies get their own. */
-export function identityOf(type: GuestType, config: Readonly<Record<string, unknown>>): string {
-  const nics = Object.keys(config).filter((key) => /^net\d+$/.test(key))
-  const values = type === 'qemu' ? [config['smbios1']] : nics.sort().map((key) => config[key])
-  const pattern = type === 'qemu' ? /uuid=([^,]+)/ : /hwaddr=([^,]+)/
-  return values.flatMap((value) => pattern.exec(String(value))?.[1] ?? []).join(' ')
 }
 
 function newName({name = '', type, vmid}: SeenGuest, taken: ReadonlySet<string>): string {

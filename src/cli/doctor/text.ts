@@ -40,7 +40,8 @@ export function findingsText(findings: readonly Finding[], {most, width = Infini
     const count = findings.filter((one) => one.severity === severity).length
     return count === 0 ? [] : [`${count} ${severity}${count === 1 || severity === 'info' ? '' : 's'}`]
   })
-  return [...lines, ...hidden, '', summary.join(', ')].join('\n')
+  const incomplete = findings.some(({unchecked}) => unchecked) ? '; not everything could be checked' : ''
+  return [...lines, ...hidden, '', summary.join(', ') + incomplete].join('\n')
 }
 
 export async function paintSeverities(text: string): Promise<string> {

@@ -14,7 +14,7 @@ import {
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, carryOut, applyOptions} from '../change.js'
+import {type ChangeFlags, carryOut} from '../change.js'
 import type {Plan} from '../../services/operation/plan.js'
 import {confirmFlags, dryRunFlag} from '../flags.js'
 import {fieldFlags, ownerFlags} from './flags.js'
@@ -150,24 +150,22 @@ abstract class EntryChangeCommand extends UndoableCommand {
     const isRisky = mayAsk && (isApplied || (await this.unwrap(entries.canLockOut(kind, place, plan.preview))))
     const questions = [question, ...(isRisky && (isApplied || question === undefined) ? [riskOf(kind, place)] : [])]
     const asked = questions.filter((one) => one !== undefined).join(' ')
-    const done = await carryOut(this, plan, flags as ChangeFlags, {
-      ...text,
-      planned: (preview) =>
-        [
-          text.planned(preview),
-          ...(others.length > 0 ? ['Applied with it, from earlier changes:', ...others] : []),
-        ].join('\n'),
-      ...(asked !== '' && {question: asked}),
-    })
-    const finished = await this.finish(done, flags, place)
-    // If earlier changes were applied as well, nothing can be undone, because their old values are not known.
-    if (isRisky && others.length === 0)
-      await this.keepOrUndo(kind.pending === undefined, async () => {
-        const undone = await entries.undo(kind, place, target.id, plan.preview, applyOptions(this, {}))
-        if (undone.isOk()) await this.finish({}, flags, place)
-        return undone
+    const make = async (guarded: typeof plan): Promise<object> => {
+      const done = await carryOut(this, guarded, flags as ChangeFlags, {
+        ...text,
+        planned: (preview) =>
+          [
+            text.planned(preview),
+            ...(others.length > 0 ? ['Applied with it, from earlier changes:', ...others] : []),
+          ].join('\n'),
+        ...(asked !== '' && {question: asked}),
       })
-    return finished
+      return this.finish(done, flags, place)
+    }
+
+    // If earlier changes are applied as well, nothing can be undone, because their old values are not known.
+    if (!isRisky || others.length > 0) return make(plan)
+    return this.keepOrUndo({kind, place, id: target.id, preview: plan.preview}, plan, make)
   }
 
   private async pendingService() {

@@ -2,6 +2,7 @@ import os from 'node:os'
 import type {Interfaces} from '@oclif/core'
 
 import {systemClock} from '../../domain/time/clock.js'
+import type {DetachedProcess} from './detached.js'
 
 /** An output stream. `columns` is the width of the terminal; absent if it is not one. */
 export interface OutputStream {
@@ -57,6 +58,8 @@ export interface Runtime {
   random(): number
   /** Gives this process, and the programs that it starts, less of the processor and the disks than others. */
   lowerPriority?(): Promise<void>
+  /** Replaces the process that undoes unconfirmed changes. For tests with a simulated clock. */
+  startWatchdog?(): DetachedProcess
   /** Sets the exit code, without ending the process. */
   setExitCode(code: number): void
   /** Ends the process immediately. */

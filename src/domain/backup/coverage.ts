@@ -21,7 +21,7 @@ export function madeAt({meta}: Readonly<Record<string, unknown>>): number {
   return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
 }
 
-/** `unknown`: no backup was found, but not all storages could be listed. */
+/** `unknown`: no backup was found, but not all storages could be listed, or the owner of a backup could not be verified. */
 export type Coverage = 'none' | 'ok' | 'old' | 'unknown'
 
 export function excludedDisks(type: GuestType, config: Readonly<Record<string, unknown>>): ExcludedDisk[] {

@@ -19,7 +19,10 @@ export interface BackupFacts {
   readonly guests: readonly Guest[]
   /** Names of the nodes to check. */
   readonly nodes: ReadonlySet<string>
+  /** Must list only backups that are verified to belong to the guest with their VMID. */
   readonly storages: readonly StorageOnNode[]
+  /** VMIDs whose backups could not be verified. It is unknown whether these guests have one. */
+  readonly unverified?: ReadonlySet<number>
   readonly jobs: readonly BackupJob[]
   readonly nowMs: number
   /** True for guests whose backups are watched elsewhere. */
@@ -32,7 +35,9 @@ export function backupFindings({guests: all, jobs, nodes, nowMs, storages, ...fa
   const places = storages.filter(({content}) => content.includes('backup'))
   const checked = guests.filter((guest) => nodes.has(guest.node) && facts.isCovered?.(guest) !== true)
   const ages = new Map(
-    checked.filter(({node}) => isComplete(places, node)).map((guest) => [guest, ageMs(guest, places, nowMs)]),
+    checked
+      .filter(({node, vmid}) => isComplete(places, node) && facts.unverified?.has(vmid) !== true)
+      .map((guest) => [guest, ageMs(guest, places, nowMs)]),
   )
   const lacking = (test: (age: number | undefined) => boolean) =>
     [...ages].flatMap(([guest, age]) => (test(age) ? [guest] : []))
@@ -125,19 +130,40 @@ export function replicationFindings(
   })
 }
 
-/** Age of the newest backup. Backups of the other guest type belong to an earlier guest with the same VMID. */
-function ageMs(
+/** A backup that has the VMID and type of a guest. It may still belong to another guest. */
+export interface BackupCandidate {
+  readonly node: string
+  readonly volume: string
+  /** ISO 8601. */
+  readonly time: string
+  readonly listed: ListedVolume
+}
+
+/** Returns the intact backups with the VMID and type of a guest, newest first. Backups dated in the future are omitted. */
+export function backupCandidates(
   {type, vmid}: Guest,
+  storages: readonly StorageOnNode[],
+  nowMs: number,
+): BackupCandidate[] {
+  return storages
+    .flatMap(({node, volumes = []}) =>
+      volumes
+        .filter((listed) => listed.vmid === vmid && listed.guestType === type && isGood(listed))
+        .map((listed) => ({node, volume: listed.volume, time: listed.createdAt ?? '', listed})),
+    )
+    .filter(({time}) => time !== '' && !isInFuture(Date.parse(time), nowMs))
+    .sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+}
+
+/** Age of the newest backup. */
+function ageMs(
+  guest: Guest,
   places: readonly StorageOnNode[],
   nowMs: number,
   counts: (volume: ListedVolume) => boolean = () => true,
 ): number | undefined {
-  const times = places
-    .flatMap(({volumes = []}) => volumes)
-    .filter((one) => one.vmid === vmid && one.guestType === type && isGood(one) && counts(one))
-    .map(({createdAt = ''}) => Date.parse(createdAt))
-    .filter((time) => !isInFuture(time, nowMs))
-  return times.length === 0 ? undefined : nowMs - Math.max(...times)
+  const newest = backupCandidates(guest, places, nowMs).find(({listed}) => counts(listed))
+  return newest === undefined ? undefined : nowMs - Date.parse(newest.time)
 }
 
 function isGood({content, notes, verification, volume, ...rest}: ListedVolume): boolean {

@@ -14,6 +14,8 @@ export interface Diagnosis {
   readonly evidence?: string
   /** A command that works in any shell on this computer. */
   readonly fix?: string
+  /** Something could not be checked, so there may be problems that are not reported. */
+  readonly unchecked?: true
 }
 
 /** A `homelab proxmox` command line. Quotes all words, because names from the server can contain anything. */
@@ -40,6 +42,7 @@ export function notChecked(check: string, {kind, message}: Failure, where?: stri
     subject: check,
     message: `not checked${where === undefined ? '' : ` on ${where}`}${kind === 'permission' ? ': missing permission' : ''}`,
     evidence: message,
+    unchecked: true,
   }
 }
 
@@ -50,6 +53,7 @@ export function disconnected(url: string, {hint, kind, message}: Failure): Diagn
   return {
     severity: 'error',
     subject: 'server',
+    unchecked: true,
     message,
     ...(hint !== undefined && {evidence: hint}),
     ...(NEW_LOGIN.has(kind) && {fix: `homelab auth login ${shellWord(url)}`}),

@@ -261,11 +261,21 @@ export function seesVolumes(permissions: Permissions): boolean {
   )
 }
 
+/** True if the list of guests is complete. */
+export function seesGuests(permissions: Permissions): boolean {
+  return has(permissions, '/vms', 'VM.Audit')
+}
+
+/** True if the list of storages is complete. */
+export function seesStorages(permissions: Permissions): boolean {
+  return has(permissions, '/storage', 'Datastore.Audit') || has(permissions, '/storage', 'Datastore.Allocate')
+}
+
 /** Privileges that a user or API token lacks for these checks. */
 export function permissionFindings(login: string, permissions: Permissions, onNode: OnNode): Diagnosis[] {
   const missing = [
     ...(has(permissions, '/', 'Sys.Audit') ? [] : ['Sys.Audit on /']),
-    ...(has(permissions, '/vms', 'VM.Audit') ? [] : ['VM.Audit on /vms']),
+    ...(seesGuests(permissions) ? [] : ['VM.Audit on /vms']),
     ...(seesVolumes(permissions) ? [] : ['Datastore.Allocate on /storage']),
   ]
   if (missing.length === 0) return []
@@ -284,6 +294,7 @@ export function permissionFindings(login: string, permissions: Permissions, onNo
       message: none ? 'no permissions' : 'some checks need more permissions',
       evidence: `missing: ${missing.join(', ')}`,
       fix: onNode(grant.join(' ')),
+      unchecked: true,
     },
   ]
 }

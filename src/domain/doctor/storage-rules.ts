@@ -31,7 +31,10 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
     const places = storages.filter(({storage}) => storage === name)
     const away = places.filter(({available}) => !available)
     const slow = places.filter(({available, reason}) => available && reason !== undefined)
-    const problem = (some: readonly StorageOnNode[], about: Pick<Diagnosis, 'fix' | 'message' | 'severity'>) => {
+    const problem = (
+      some: readonly StorageOnNode[],
+      about: Pick<Diagnosis, 'fix' | 'message' | 'severity' | 'unchecked'>,
+    ) => {
       const [reason] = some.flatMap((one) => one.reason ?? [])
       const on = some.map(({node}) => node).join(', ')
       return some.length === 0
@@ -51,7 +54,12 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
         message: 'not available',
         fix: proxmox('storage', 'show', name),
       }),
-      ...problem(slow, {severity: 'warning', message: 'too slow to check', fix: 'homelab doctor --timeout 2m'}),
+      ...problem(slow, {
+        severity: 'warning',
+        message: 'too slow to check',
+        fix: 'homelab doctor --timeout 2m',
+        unchecked: true,
+      }),
     ]
   })
 }

@@ -1,18 +1,12 @@
-import {err, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, okAsync, ResultAsync} from 'neverthrow'
 import type {Backup} from '../../domain/backup/backup.js'
-import {
-  coverageOf,
-  excludedDisks,
-  isUsable,
-  madeAt,
-  type Coverage,
-  type ExcludedDisk,
-} from '../../domain/backup/coverage.js'
+import {coverageOf, excludedDisks, isUsable, type Coverage, type ExcludedDisk} from '../../domain/backup/coverage.js'
 import {guestsOfJob, type BackupJob} from '../../domain/job/job.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, guestOnNode, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupInventoryService, type UnseenStorage} from './find.js'
+import {BackupOwnerService, type OwnBackup} from './owner.js'
 import {GuestService} from '../lookup/guests.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {isInFuture} from '../../domain/time/clock.js'
@@ -29,6 +23,10 @@ export interface GuestCoverage extends GuestOnNode {
   readonly ageSeconds?: number
   readonly newest?: Pick<Backup, 'storage' | 'time' | 'volume'>
   readonly excludedDisks: readonly ExcludedDisk[]
+  /** Newer backups with the same VMID that belong to another guest, e.g. of another server on shared storage. */
+  readonly foreignBackups?: readonly string[]
+  /** Why it is unknown whether a newer backup belongs to the guest. */
+  readonly unverified?: string
 }
 
 export interface CoverageQuery {
@@ -54,9 +52,13 @@ interface Jobs {
   readonly without: ReadonlySet<number>
 }
 
-interface ReadConfig {
-  readonly excluded: readonly ExcludedDisk[]
-  readonly madeAt: number
+interface Inspected {
+  readonly guest: Guest
+  /** Absent if the configuration could not be read. */
+  readonly excluded?: readonly ExcludedDisk[]
+  readonly own: OwnBackup<Backup>
+  /** True if a backup is dated in the future, so that its age is unknown. */
+  readonly isMisdated: boolean
 }
 
 /** Checks jobs and newest backups of guests. */
@@ -64,6 +66,7 @@ export class BackupCoverageService extends Service {
   private readonly backupJobs = this.pve.repository(JobRepository)
   private readonly inventory = this.pve.service(BackupInventoryService)
   private readonly finder = this.pve.service(GuestService)
+  private readonly owners = this.pve.service(BackupOwnerService)
   private readonly limit = new NodeLimit()
   private readonly serverClock = this.pve.serverClock
 
@@ -78,15 +81,19 @@ export class BackupCoverageService extends Service {
           okAsync<readonly Guest[], Failure>(guests),
           this.inventory.list({}, undefined, signal),
           this.jobs(),
-          ResultAsync.fromSafePromise<ReadonlyMap<number, ReadConfig>, Failure>(this.configs(guests)),
         ]),
       )
-      .map(([guests, {backups, unseen}, jobs, configs]) => ({
-        guests: guests.map((guest) => this.ofGuest(guest, backups, unseen.length === 0, jobs, configs, query)),
-        unseen,
-        jobsUnseen: jobs === undefined,
-        disksUnseen: guests.filter(({vmid}) => !configs.has(vmid)).map((guest) => nameOf(guest)),
-      }))
+      .map(async ([guests, {backups, unseen}, jobs]) => {
+        const inspected = await Promise.all(
+          guests.map((guest) => this.limit.run(guest.node, () => this.inspect(guest, backups))),
+        )
+        return {
+          guests: inspected.map((found) => this.ofGuest(found, unseen.length === 0, jobs, query)),
+          unseen,
+          jobsUnseen: jobs === undefined,
+          disksUnseen: inspected.filter(({excluded}) => excluded === undefined).map(({guest}) => nameOf(guest)),
+        }
+      })
   }
 
   private withTemplates(
@@ -105,42 +112,28 @@ export class BackupCoverageService extends Service {
       .orElse((failed) => (failed.kind === 'permission' ? okAsync(undefined) : err(failed)))
   }
 
-  private async configs(guests: readonly Guest[]): Promise<Map<number, ReadConfig>> {
-    const read = await Promise.all(
-      guests.map(async (guest): Promise<readonly [number, Result<ReadConfig, Failure>]> => {
-        const config = await this.limit.run(guest.node, () =>
-          following(this.cluster, guest, (one) => this.guests.config(one, {current: true})),
-        )
-        return [
-          guest.vmid,
-          config.map((fields) => ({excluded: excludedDisks(guest.type, fields), madeAt: madeAt(fields)})),
-        ]
-      }),
-    )
-    return new Map(read.flatMap(([vmid, found]) => (found.isOk() ? [[vmid, found.value] as const] : [])))
+  private async inspect(guest: Guest, backups: readonly Backup[]): Promise<Inspected> {
+    const {type, vmid} = guest
+    const now = this.serverClock.now()
+    const usable = backups.filter((backup) => backup.vmid === vmid && backup.type === type && isUsable(backup))
+    const dated = usable.filter(({time}) => !isInFuture(Date.parse(time), now))
+    const config = await following(this.cluster, guest, (there) => this.guests.config(there, {current: true}))
+    return {
+      guest,
+      ...(config.isOk() && {excluded: excludedDisks(type, config.value)}),
+      own: await this.owners.newest(type, config, dated),
+      isMisdated: dated.length < usable.length,
+    }
   }
 
   private ofGuest(
-    guest: Guest,
-    backups: readonly Backup[],
+    {excluded = [], guest, isMisdated, own: {foreign, newest, unverified}}: Inspected,
     complete: boolean,
     jobs: Jobs | undefined,
-    configs: ReadonlyMap<number, ReadConfig>,
     {maxAgeSeconds}: CoverageQuery,
   ): GuestCoverage {
-    const {vmid, type, template} = guest
-    const config = configs.get(vmid)
-    // Others belong to an earlier guest with the same VMID.
-    const usable = backups.filter(
-      (backup) =>
-        backup.vmid === vmid &&
-        backup.type === type &&
-        Date.parse(backup.time) >= (config?.madeAt ?? 0) &&
-        isUsable(backup),
-    )
+    const {vmid, template} = guest
     const now = this.serverClock.now()
-    // The age of a backup with a date in the future is unknown.
-    const newest = usable.find(({time}) => !isInFuture(Date.parse(time), now))
     const ageSeconds =
       newest === undefined ? undefined : Math.max(0, Math.round((now - Date.parse(newest.time)) / 1000))
     const own =
@@ -149,12 +142,14 @@ export class BackupCoverageService extends Service {
     return {
       ...guestOnNode(guest),
       template,
-      coverage: coverageOf(ageSeconds, maxAgeSeconds, complete && usable[0] === newest),
+      coverage: coverageOf(ageSeconds, maxAgeSeconds, complete && !isMisdated && unverified === undefined),
       jobs: own.filter(({enabled}) => enabled).map(({id}) => id),
       ...(disabled.length > 0 && {disabledJobs: disabled}),
       ...(ageSeconds !== undefined && {ageSeconds}),
       ...(newest !== undefined && {newest: {storage: newest.storage, time: newest.time, volume: newest.volume}}),
-      excludedDisks: config?.excluded ?? [],
+      excludedDisks: excluded,
+      ...(foreign.length > 0 && {foreignBackups: foreign.map(({volume}) => volume)}),
+      ...(unverified !== undefined && {unverified: unverified.message}),
     }
   }
 }

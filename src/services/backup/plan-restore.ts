@@ -8,12 +8,13 @@ import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
+import {isSameGuest} from '../../domain/guest/identity.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {missing} from '../../domain/placement/new-guest.js'
 import {topicOf, guestLabel, guestNoun, guestsCalled, type Guest, type GuestType} from '../../domain/guest.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
 import {planRestore, type RestoreKind, type RestorePlan, type RestoreTarget} from '../../domain/backup/restore-plan.js'
-import {parseSavedConfig} from '../../domain/backup/saved-config.js'
+import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -101,7 +102,8 @@ export class RestorePreparation extends Service {
 
       const original = kind.value !== 'copy'
       return backups.config(backup.node, backup.volume).andThen((text) => {
-        const planned = planRestore(type, request.vmid ?? vmid, parseSavedConfig(text), {
+        const saved = parseSavedConfig(text)
+        const planned = planRestore(type, request.vmid ?? vmid, saved, {
           ...request.settings,
           kind: kind.value,
           keepNetwork: request.keepNetwork ?? original,
@@ -113,7 +115,7 @@ export class RestorePreparation extends Service {
         const base = {request, backup, type, kind: kind.value, plan, resources}
         const target = resources.guests.find((guest) => guest.vmid === vmid && guest.type === type)
         return kind.value === 'in-place' && target !== undefined
-          ? new ResultAsync(this.prepareInPlace(base, target))
+          ? new ResultAsync(this.prepareInPlace(base, target, saved))
           : new ResultAsync(this.prepareNew(base))
       })
     })
@@ -163,7 +165,11 @@ export class RestorePreparation extends Service {
     return this.reach.shortage(node, {storages: storages.map(defined)})
   }
 
-  private async prepareInPlace(base: Draft, target: Guest): Promise<Result<PreparedRestore, Failure>> {
+  private async prepareInPlace(
+    base: Draft,
+    target: Guest,
+    saved: SavedConfig,
+  ): Promise<Result<PreparedRestore, Failure>> {
     const {backup, plan, request, resources} = base
     const {node} = target
     // Another guest may have the name of the backup by now.
@@ -187,7 +193,7 @@ export class RestorePreparation extends Service {
     const status = await this.guests.status(target)
     if (status.isErr()) return err(status.error)
     const running = status.value !== 'stopped'
-    const refusal = refusalInPlace(target, read.value, running, base)
+    const refusal = refusalInPlace(target, read.value, saved, running, base)
     if (refusal !== undefined) return err(refusal)
     const lack = await this.reach.lack(node, plan.reach)
     return ok({
@@ -274,14 +280,19 @@ function otherGuest({backup: text}: RestoreRequest, {volume}: Backup, guest: Gue
 function refusalInPlace(
   target: Guest,
   config: Readonly<Record<string, unknown>>,
+  saved: SavedConfig,
   running: boolean,
   {backup, request: {backup: named, safetyCopy, stop}}: Draft,
 ): Failure | undefined {
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
   // A name finds the backups of its VMID.
-  if (madeAt(config) > Date.parse(backup.time) && named !== backup.volume) {
-    return failure('conflict', `cannot overwrite ${label}: it is newer than the backup, which is of a former VM`, {
+  const isFormer = madeAt(config) > Date.parse(backup.time)
+  if (named !== backup.volume && (isFormer || !isSameGuest(target.type, config, saved.values))) {
+    const why = isFormer
+      ? 'it is newer than the backup, which is of a former VM'
+      : `the backup is of another guest with VMID ${target.vmid}`
+    return failure('conflict', `cannot overwrite ${label}: ${why}`, {
       hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(backup.volume)} --in-place`,
       details: {...details, reason: 'other-guest'},
     })

@@ -7,7 +7,7 @@ import {guestRef, nameOf, type Guest} from '../../domain/guest.js'
 import {EntryService} from '../entry/entries.js'
 import {PlaceService} from '../entry/place.js'
 import {GuestService} from '../lookup/guests.js'
-import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
+import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {NicService} from './nics.js'
 
@@ -52,15 +52,6 @@ export class OpenPortService extends Service {
     return portParameters(request.port)
       .asyncAndThen((port) => this.lookup.find(undefined, request.guest).map((guest) => ({guest, port})))
       .andThen(({guest, port}) => new ResultAsync(this.planFor(guest, port, request)))
-  }
-
-  /** Disables the firewall of the cluster again; without it, no other one has an effect. */
-  disableCluster(options: ApplyOptions): ResultAsync<unknown, Failure> {
-    return this.places
-      .firewall({})
-      .map((place) => this.entries.planSet(FIREWALL_OPTIONS, place, '', {parameters: {enable: '0'}}))
-      .andThen((plan) => plan)
-      .andThen((plan) => plan.apply(options))
   }
 
   private async planFor(

@@ -1,7 +1,8 @@
-import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {notChecked, type Diagnosis} from '../../domain/doctor/finding.js'
-import {backupFindings, jobFindings, replicationFindings} from '../../domain/doctor/backup-rules.js'
+import {isByAutopilot} from '../../domain/backup/autopilot-mark.js'
+import {backupCandidates, backupFindings, jobFindings, replicationFindings} from '../../domain/doctor/backup-rules.js'
 import {
   diskFindings,
   haFindings,
@@ -18,14 +19,21 @@ import {
   nodeFindings,
   permissionFindings,
   quorumFindings,
+  seesGuests,
+  seesStorages,
   seesVolumes,
   serviceFindings,
   updateFindings,
   versionFindings,
 } from '../../domain/doctor/node-rules.js'
-import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
-import {failAsync, type Failure} from '../../domain/failure.js'
-import {nameOf} from '../../domain/guest.js'
+import {
+  fullStorages,
+  unavailableStorages,
+  type ListedVolume,
+  type StorageOnNode,
+} from '../../domain/doctor/storage-rules.js'
+import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import {nameOf, type Guest} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
@@ -33,13 +41,14 @@ import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {NodeInfoRepository} from '../../repositories/node/info.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
+import {BackupOwnerService} from '../backup/owner.js'
 import {UnlockService} from '../guest/unlock.js'
 import {Inventory} from '../lookup/inventory.js'
 import {JobLastRunService} from '../job/last-run.js'
 import {NodeInfoService} from '../node/info.js'
 import type {TargetResult} from '../operation/fan-out.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
-import type {Facts} from './facts.js'
+import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 
 type Check = (facts: Facts) => ResultAsync<Diagnosis[], Failure>
 
@@ -49,9 +58,12 @@ export const CHECKS = {
     facts.status().andThen((status) => {
       if (status.cluster === undefined) return okAsync([])
       const nodes = facts.pve.repository(NodeRepository)
-      return ResultAsync.combine([nodes.votes(), nodes.quorumDevice(status.members.length)] as const).map(
-        ([votes, device]) => quorumFindings(status, votes, device),
-      )
+      return facts
+        .within(
+          ResultAsync.combine([nodes.votes(), nodes.quorumDevice(status.members.length)] as const),
+          SEVERAL_REQUESTS,
+        )
+        .map(([votes, device]) => quorumFindings(status, votes, device))
     }),
 
   connection: (facts) =>
@@ -66,9 +78,10 @@ export const CHECKS = {
     facts.storages().map((storages) => [...unavailableStorages(storages), ...fullStorages(storages)]),
 
   ha: (facts) =>
-    ResultAsync.combine([facts.pve.repository(ClusterInfoRepository).ha(), facts.resources()] as const).map(
-      ([ha, resources]) => haFindings(ha, resources),
-    ),
+    ResultAsync.combine([
+      facts.within(facts.pve.repository(ClusterInfoRepository).ha(), SEVERAL_REQUESTS),
+      facts.resources(),
+    ] as const).map(([ha, resources]) => haFindings(ha, resources)),
 
   locks: (facts) =>
     ResultAsync.combine([facts.guests(), facts.resources(), facts.nodes(), facts.onNode()] as const).andThen(
@@ -95,16 +108,37 @@ export const CHECKS = {
       facts.resources(),
       facts.answering(),
       withContents(facts),
-      facts.pve.repository(JobRepository).list(),
-    ] as const).map(([{guests}, nodes, storages, jobs]) => [
-      ...unavailableStorages(storages.filter(({content}) => content.includes('backup'))),
-      ...backupFindings({
-        ...{guests, nodes, storages, jobs, nowMs: facts.pve.serverClock.now()},
-        ...defined({isCovered: facts.settings.isCovered}),
-      }),
-    ]),
+      facts.within(facts.pve.repository(JobRepository).list(), SEVERAL_REQUESTS),
+    ] as const).andThen(([{guests}, nodes, storages, jobs]) => {
+      const isCovered = (guest: Guest) => facts.settings.isCovered?.(guest) === true
+      const checked = guests.filter((guest) => !guest.template && nodes.has(guest.node) && !isCovered(guest))
+      const verify = (guest: Guest) => new ResultAsync(ownBackups(facts, guest, storages))
+      return facts.ofEach(checked, verify, nameOf, SEVERAL_REQUESTS).map((results) => {
+        const own = new Set(results.flatMap((result) => (result.ok ? result.value : [])))
+        const verified = storages.map((storage) => ({
+          ...storage,
+          ...defined({volumes: storage.volumes?.filter((volume) => own.has(volume))}),
+        }))
+        return [
+          ...unavailableStorages(storages.filter(({content}) => content.includes('backup'))),
+          ...judged('backups', results, () => []),
+          ...backupFindings({
+            guests,
+            nodes,
+            jobs,
+            storages: verified,
+            unverified: new Set(checked.filter((_, index) => results[index]?.ok !== true).map(({vmid}) => vmid)),
+            nowMs: facts.pve.serverClock.now(),
+            isCovered,
+          }),
+        ]
+      })
+    }),
 
-  jobs: (facts) => facts.within(facts.pve.service(JobLastRunService).list()).map(jobFindings),
+  jobs: (facts) =>
+    facts
+      .within(facts.pve.service(JobLastRunService).report(), SEVERAL_REQUESTS)
+      .map(({jobs, unread}) => [...jobFindings(jobs), ...(unread === undefined ? [] : [notChecked('jobs', unread)])]),
 
   replications: (facts) =>
     ResultAsync.combine([
@@ -128,6 +162,7 @@ export const CHECKS = {
           .ofEach(all, ({device, node}) => disks.condition(node, device), nameOfDisk)
           .map((conditions) => [
             ...judged('smart', nodes, () => []),
+            ...conditions.flatMap((disk) => (disk.ok ? [] : [notChecked('smart', disk.error, disk.target)])),
             ...physicalDiskFindings(
               all.map((disk, at) => ({...disk, ...(conditions[at]?.ok === true && conditions[at].value)})),
               facts.pve.serverClock.now(),
@@ -224,6 +259,57 @@ export const CHECKS = {
 } satisfies Record<string, Check>
 
 export type CheckName = keyof typeof CHECKS
+
+/** Checks that read only data of the whole cluster, or report missing nodes themselves. */
+const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'ha', 'jobs', 'permissions', 'quorum'])
+const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'locks', 'replications', 'snapshots'])
+
+/**
+ * Reports what a check has skipped without an error: nodes that do not answer, and guests or storages that the login cannot see.
+ * @param selected all checks of this run; `connection` and `permissions` report the same causes with a fix
+ */
+export async function blindSpots(facts: Facts, check: CheckName, selected: readonly CheckName[]): Promise<Diagnosis[]> {
+  const found: Diagnosis[] = []
+  if (!selected.includes('connection') && !WITHOUT_NODES.has(check)) {
+    const silent = await ResultAsync.combine([facts.resources(), facts.answering()] as const).map(
+      ([{nodes}, answering]) => nodes.map(({node}) => node).filter((node) => !answering.has(node)),
+    )
+    if (silent.isErr()) found.push(notChecked(check, silent.error))
+    else if (silent.value.length > 0)
+      found.push(notChecked(check, failure('node-offline', 'offline or not answering'), silent.value.join(', ')))
+  }
+
+  if (!selected.includes('permissions') && (ABOUT_GUESTS.has(check) || check === 'storages')) {
+    const [sees, privilege] =
+      check === 'storages' ? [seesStorages, 'Datastore.Audit on /storage'] : [seesGuests, 'VM.Audit on /vms']
+    const permissions = await facts.permissions()
+    if (permissions.isErr()) found.push(notChecked(check, permissions.error))
+    else if (!sees(permissions.value)) found.push(notChecked(check, failure('permission', `${privilege} is required`)))
+  }
+
+  return found
+}
+
+/** Returns the newest backup of a guest, and the newest one by the autopilot. Fails if the owner of a newer backup is unknown. */
+async function ownBackups(
+  {pve}: Facts,
+  guest: Guest,
+  storages: readonly StorageOnNode[],
+): Promise<Result<ListedVolume[], Failure>> {
+  const candidates = backupCandidates(guest, storages, pve.serverClock.now())
+  if (candidates.length === 0) return ok([])
+  const config = await pve.repository(GuestRepository).config(guest, {current: true})
+  const own: ListedVolume[] = []
+  for (const backups of [candidates, candidates.filter(({listed}) => isByAutopilot(listed.notes))]) {
+    const {newest, unverified} = await pve.service(BackupOwnerService).newest(guest.type, config, backups)
+    if (unverified !== undefined) return err(unverified)
+    if (newest === undefined) break
+    own.push(newest.listed)
+    if (isByAutopilot(newest.listed.notes)) break
+  }
+
+  return ok(own)
+}
 
 /** Evaluates the successful results, and adds a single finding for all missing ones. */
 function judged<T>(

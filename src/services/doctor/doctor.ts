@@ -1,8 +1,8 @@
-import {bySeverity, disconnected, notChecked, type Diagnosis, type Finding} from '../../domain/doctor/finding.js'
+import {bySeverity, disconnected, notChecked, type Finding} from '../../domain/doctor/finding.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
-import {CHECKS, type CheckName} from './checks.js'
-import {Facts, LONGEST, type DoctorSettings} from './facts.js'
+import {blindSpots, CHECKS, type CheckName} from './checks.js'
+import {Facts, type DoctorSettings} from './facts.js'
 
 export const CHECK_NAMES = Object.keys(CHECKS) as CheckName[]
 
@@ -27,12 +27,10 @@ export class DoctorService {
 
     const found = await Promise.all(
       names.map(async (check): Promise<Finding[]> => {
-        // A little longer than the requests themselves, so that partial results are still reported.
-        const result = await this.facts.within<Diagnosis[]>(CHECKS[check](this.facts), LONGEST + 2)
-        const diagnoses = result.match(
-          (problems) => problems,
-          (failed) => [notChecked(check, failed)],
-        )
+        const result = await CHECKS[check](this.facts)
+        const diagnoses = result.isOk()
+          ? [...result.value, ...(await blindSpots(this.facts, check, names))]
+          : [notChecked(check, result.error)]
         return diagnoses.map((diagnosis) => ({check, ...diagnosis}))
       }),
     )

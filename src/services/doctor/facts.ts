@@ -1,8 +1,8 @@
-import {err, ok, ResultAsync} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
 import type {OnNode} from '../../domain/doctor/node-rules.js'
 import type {StorageOnNode} from '../../domain/doctor/storage-rules.js'
-import {failAsync, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import type {NodeDetails} from '../../domain/node/info.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
@@ -20,8 +20,10 @@ import {within} from '../operation/within.js'
 
 /** Number of requests at the same time for one fact (docs/proxmox/api.md, "Load"). */
 const PARALLEL = 8
-/** After this number of timeouts, no further requests are sent for a fact. */
-export const LONGEST = 4
+/** After this number of consecutive timeouts, no further requests are sent for a fact. */
+const MAX_TIMEOUTS = 2 * PARALLEL
+/** Factor for the timeout of a step that consists of several requests. */
+export const SEVERAL_REQUESTS = 4
 
 export interface DoctorSettings {
   /** How long to wait for an answer. */
@@ -35,7 +37,6 @@ export interface DoctorSettings {
 
 /** The data that the checks need. Each part is read only once, when a check first needs it. */
 export class Facts {
-  #lateFrom: number | undefined
   readonly #read = new Map<string, ResultAsync<unknown, Failure>>()
 
   constructor(
@@ -44,15 +45,17 @@ export class Facts {
   ) {}
 
   status(): ResultAsync<ClusterStatus, Failure> {
-    return this.once('status', () => this.pve.repository(Inventory).status())
+    return this.once('status', () => this.within(this.pve.repository(Inventory).status(), SEVERAL_REQUESTS))
   }
 
   resources(): ResultAsync<ClusterResources, Failure> {
-    return this.once('resources', () => this.pve.repository(Inventory).resources())
+    return this.once('resources', () => this.within(this.pve.repository(Inventory).resources(), SEVERAL_REQUESTS))
   }
 
   permissions(): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
-    return this.once('permissions', () => this.pve.repository(AccessRepository).permissions())
+    return this.once('permissions', () =>
+      this.within(this.pve.repository(AccessRepository).permissions(), SEVERAL_REQUESTS),
+    )
   }
 
   /** The nodes that are online, with an error for those that do not answer. */
@@ -148,19 +151,24 @@ export class Facts {
     return this.answering().andThen((nodes) => this.ofEach([...nodes], ask, String, patience))
   }
 
-  /** Sends a request for each target. A failure does not stop the others. When the time is over, the remaining targets are skipped. */
+  /**
+   * Sends a request for each target, however many there are. A failure does not stop the others. Only if the server has stopped
+   * answering, the remaining targets fail with `timeout` without a request.
+   */
   ofEach<I, T>(
     targets: readonly I[],
     ask: (target: I) => ResultAsync<T, Failure>,
     nameOf: (target: I) => string = String,
     patience = 1,
   ): ResultAsync<readonly TargetResult<T>[], Failure> {
-    // Real time, as for single requests.
-    const lateFrom = (this.#lateFrom ??= performance.now() + this.settings.timeoutMs * LONGEST)
-    const answer = (target: I): ResultAsync<T, Failure> =>
-      performance.now() > lateFrom
-        ? failAsync('timeout', 'other answers took too long')
-        : this.within(ask(target), patience)
+    let timeouts = 0
+    const answer = async (target: I): Promise<Result<T, Failure>> => {
+      if (timeouts >= MAX_TIMEOUTS) return fail('timeout', `skipped after ${MAX_TIMEOUTS} requests without an answer`)
+      const result = await this.within(ask(target), patience)
+      timeouts = result.isErr() && result.error.kind === 'timeout' ? timeouts + 1 : 0
+      return result
+    }
+
     return ResultAsync.fromSafePromise(fanOut(targets, nameOf, answer, {parallel: PARALLEL}))
   }
 

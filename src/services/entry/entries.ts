@@ -15,7 +15,7 @@ import {naturalOrder} from '../../domain/text/natural-order.js'
 import {closest} from '../../domain/text/suggest.js'
 import {EntryRepository, type EntryRequest, type FoundEntry} from '../../repositories/entry.js'
 import {ReleaseGate} from '../access/release.js'
-import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
+import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
 
 export interface EntryChange extends TaskResult {
@@ -117,31 +117,6 @@ export class EntryService extends Service {
       const plan = this.planFor(kind, 'put', id, request, all)
       return {...plan, preview: {...plan.preview, before}}
     })
-  }
-
-  /** Undoes a change. A deleted entry is created again, with the fields that we know. */
-  async undo(
-    kind: EntryKind,
-    place: Place,
-    id: string,
-    {action, before = {}, entry = {}, parameters = {}}: EntryPreview,
-    options: ApplyOptions,
-  ): Promise<Result<unknown, Failure>> {
-    const carryOut = async (planned: Promise<Result<EntryPlan, Failure>>) =>
-      (await planned).asyncAndThen((plan) => plan.apply(options))
-    if (action === 'create')
-      return carryOut(Promise.resolve(this.planDelete(kind, place, kind.isNumbered === true ? '0' : id)))
-    if (action === 'change') {
-      const unset = Object.keys(parameters).filter((name) => name !== 'delete' && before[name] === undefined)
-      return carryOut(this.planSet(kind, place, id, {parameters: before, unset}))
-    }
-
-    // The server has made the identifier of a subnet from its address.
-    const name = kind.alias === undefined ? id : String(entry[kind.alias] ?? id)
-    const created = await carryOut(this.planCreate(kind, place, name, {parameters: settingsOf(kind, entry)}))
-    if (kind.isNumbered !== true || created.isErr() || id === '0') return created
-    // A new rule is the first one.
-    return carryOut(this.planSet(kind, place, '0', {parameters: {moveto: String(Number(id) + 1)}}))
   }
 
   /** True for changes of the cluster's or a node's firewall that can block access to the nodes. */

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {setTimeout as sleep} from 'node:timers/promises'
 
 import type {ClusterResources} from '../../../src/domain/cluster/resources.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
@@ -23,6 +24,24 @@ describe('what the doctor asks', () => {
       'pve1',
       'timeout',
     ])
+  })
+
+  it('checks every target, however long all of them take together', async () => {
+    const impatient = new Facts(new StubPve(), {login: 'root@pam', timeoutMs: 1})
+    await impatient.ofEach(['pve1'], (name) => okAsync(name))
+    await sleep(20)
+    const answers = await impatient.ofEach(['db', 'git'], (name) => okAsync(name))
+    expect(answers._unsafeUnwrap().map((answer) => answer.ok)).to.deep.equal([true, true])
+  })
+
+  it('reports every remaining target as failed once the server has stopped answering', async () => {
+    let requests = 0
+    const answers = await facts.ofEach([...Array(100).keys()], () => {
+      requests++
+      return errAsync(failure('timeout', 'no answer'))
+    })
+    expect(answers._unsafeUnwrap().filter((answer) => !answer.ok)).to.have.length(100)
+    expect(requests).to.be.lessThan(30)
   })
 
   it('is asked once', async () => {

@@ -15,8 +15,8 @@ const coverageFlags = {
 
 export default class BackupCoverage extends ListCommand<GuestCoverage, FlagValues<typeof coverageFlags>> {
   static override summary = 'List guests with their backup jobs and newest backups.'
-  static override description = `Incomplete and damaged backups do not count, nor do safety copies. JOBS are the enabled backup jobs of a guest.
-With --max-age, the exit code is 10 if a guest has no newer backup, or if that is unknown because a storage could not be listed.`
+  static override description = `Incomplete and damaged backups do not count, nor do safety copies and backups of another guest with the same VMID. JOBS are the enabled backup jobs of a guest.
+With --max-age, the exit code is 10 if a guest has no newer backup, or if that is unknown because a storage or a backup could not be read.`
 
   static override strict = false
   static override args = {guest: Args.string({description: 'Names or VMIDs [default: all]', required: false})}
@@ -85,6 +85,13 @@ With --max-age, the exit code is 10 if a guest has no newer backup, or if that i
   private notify({disksUnseen, guests, jobsUnseen, unseen}: CoverageReport): void {
     for (const {node, reason, storage} of unseen)
       this.note(`backups on storage ${storage} of ${node} are missing: ${reason}`)
+    for (const {foreignBackups: [foreign] = [], name, unverified, vmid} of guests) {
+      if (foreign !== undefined)
+        this.note(`${name ?? vmid}: ignoring backups of another guest with VMID ${vmid}, e.g. ${foreign}`)
+      if (unverified !== undefined)
+        this.note(`${name ?? vmid}: cannot verify that a backup belongs to it: ${unverified}`)
+    }
+
     const without = guests.filter(({jobs}) => jobs.length === 0).map(({name, vmid}) => name ?? vmid)
     if (jobsUnseen) this.note('backup jobs are unknown: they require Sys.Audit on /')
     else if (without.length > 0) this.note(`not in any enabled job: ${without.join(', ')}`)

@@ -1,8 +1,9 @@
 import {Args, Flags} from '@oclif/core'
-import {applyOptions, carryOut} from '../../../cli/change.js'
+import {carryOut} from '../../../cli/change.js'
 import {UndoableCommand} from '../../../cli/entry/undoable-command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
+import {ENABLE_CLUSTER_FIREWALL} from '../../../services/entry/undo.js'
 
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Allow incoming connections to a port of a VM or container.'
@@ -33,31 +34,29 @@ export default class FirewallAllow extends UndoableCommand {
     const rule = `${args.port} ${from === undefined ? '' : `from ${from} `}to ${guest}`
     const gaps = ({missing: left}: OpenPort) => left.map(({fix, message}) => `  ${message}: ${fix}`)
     const affectsNodes = enable && missing.some((gap) => gap.missing === 'cluster')
-    const done = await carryOut(this, plan, flags, {
-      planned: (preview) =>
-        [
-          preview.changed ? `would allow ${rule}` : `${rule} is allowed already`,
-          ...(missing.length === 0 ? [] : [enable ? 'and switch on:' : 'not in effect, because', ...gaps(preview)]),
-        ].join('\n'),
-      done: (done) =>
-        [
-          `${rule} allowed${done.effective ? '' : ', but not in effect yet:'}`,
-          ...gaps(done),
-          ...(done.effective ? [] : ['To switch all of this on: add --enable']),
-        ].join('\n'),
-      ...(plan.destructive && {
-        question:
+    const make = (guarded: typeof plan) =>
+      carryOut(this, guarded, flags, {
+        planned: (preview) =>
           [
-            `Switch on the firewall? ${guest} then gets only what rules allow`,
-            ...(affectsNodes ? ['nodes accept logins only from their own network'] : []),
-          ].join(', and ') + '.',
-      }),
-    })
-    if (affectsNodes && flags.yes !== true && flags['dry-run'] !== true)
-      await this.keepOrUndo(true, async () => {
-        this.note('the rule is kept, and has no effect while the firewall of the cluster is off')
-        return ports.disableCluster(applyOptions(this, {}))
+            preview.changed ? `would allow ${rule}` : `${rule} is allowed already`,
+            ...(missing.length === 0 ? [] : [enable ? 'and switch on:' : 'not in effect, because', ...gaps(preview)]),
+          ].join('\n'),
+        done: (done) =>
+          [
+            `${rule} allowed${done.effective ? '' : ', but not in effect yet:'}`,
+            ...gaps(done),
+            ...(done.effective ? [] : ['To switch all of this on: add --enable']),
+          ].join('\n'),
+        ...(plan.destructive && {
+          question:
+            [
+              `Switch on the firewall? ${guest} then gets only what rules allow`,
+              ...(affectsNodes ? ['nodes accept logins only from their own network'] : []),
+            ].join(', and ') + '.',
+        }),
       })
-    return done
+    if (!affectsNodes || flags.yes === true || flags['dry-run'] === true) return make(plan)
+    const remains = 'The rule is kept, and has no effect while the firewall of the cluster is off'
+    return this.keepOrUndo(ENABLE_CLUSTER_FIREWALL, plan, make, remains)
   }
 }

@@ -1,0 +1,176 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {createInterface} from 'node:readline'
+import type {Readable, Writable} from 'node:stream'
+
+import * as networkKinds from '../../domain/entry/network.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {oneLine} from '../../domain/text/lines.js'
+import {resumeSession, type Connection} from '../../proxmox/connection.js'
+import type {Session} from '../../proxmox/settings.js'
+import {Pve} from '../../repositories/pve.js'
+import {UndoService, type UndoableChange} from '../../services/entry/undo.js'
+import {printable} from '../output/text-width.js'
+import {timingOf} from '../process/environment.js'
+import {outside} from '../process/outside.js'
+import {processRuntime, type Runtime} from '../process/runtime.js'
+
+/**
+ * The watchdog is a detached process that undoes a change unless the command cancels it. They exchange JSON lines: the command
+ * sends a `Job` and then `Order`s; the watchdog replies `armed` and then the `Outcome`.
+ */
+
+export interface Job {
+  readonly session: Session
+  /** The noun of the kind of entry. */
+  readonly noun: string
+  readonly change: Omit<UndoableChange, 'kind'>
+  /** Names the change in the log. */
+  readonly title: string
+  readonly logFile: string
+  /** The watchdog undoes the change after this time without an order, because the command may be suspended or blocked. */
+  readonly silenceMs: number
+}
+
+/** `made`: the server accepted the change. `rejected`: it certainly did not. `wait`: the command is still working. */
+export type Order =
+  | {readonly type: 'keep' | 'made' | 'rejected' | 'wait'}
+  | {readonly type: 'undo'; readonly reason: string}
+
+export type Outcome =
+  | {readonly type: 'failed'; readonly failure: Failure}
+  | {readonly type: 'kept' | 'unchanged'}
+  | {readonly type: 'undone'; readonly reason: string}
+
+export type Reply = Outcome | {readonly type: 'armed'}
+
+/** Idle connections are closed after 4 seconds. */
+const KEEP_ALIVE_MS = 2000
+
+/** Entry point of the watchdog process. */
+export function watchdogMain(): Promise<void> {
+  return runWatchdog(process.stdin, process.stdout, processRuntime()).finally(() => process.stdin.destroy())
+}
+
+/** Guards one change. Resolves when the change was kept or undone, or the undo has failed. */
+export async function runWatchdog(input: Readable, output: Writable, runtime: Runtime): Promise<void> {
+  // The command may be dead by the time of a reply.
+  output.on('error', () => {})
+  const reply = (message: Reply): void => void output.write(`${JSON.stringify(message)}\n`)
+  const receive = receiver(input)
+  const job = await receive<Job>()
+  if (job === undefined) return
+  const timing = timingOf(runtime)
+  const connection = resumeSession(job.session, {clock: timing, random: timing.random})
+  const watchdog = new Watchdog(job, new Pve(connection, timing, outside), runtime)
+  reply(await watchdog.guard(() => receive<Order>(), reply).finally(() => connection.close()))
+}
+
+/** Returns a function that reads the next JSON line. It returns undefined if the other process has ended. */
+export function receiver(input: Readable): <T>() => Promise<T | undefined> {
+  const lines = createInterface({input})[Symbol.asyncIterator]()
+  return <T>() =>
+    lines
+      .next()
+      .then(({done, value}) => (done === true ? undefined : (JSON.parse(value) as T)))
+      .catch(() => undefined)
+}
+
+/** Undoes a change, and describes the result. See `UndoService.undo` for `before`. */
+export async function undoChange(pve: Pve, change: UndoableChange, reason: string, before?: string): Promise<Outcome> {
+  return (await pve.service(UndoService).undo(change, before)).match(
+    (type): Outcome => (type === 'undone' ? {type, reason} : {type}),
+    (failed) => ({type: 'failed', failure: failed}),
+  )
+}
+
+export function outcomeText(outcome: Outcome): string {
+  if (outcome.type === 'failed')
+    return `cannot undo the change, so it may still be in effect: ${outcome.failure.message}`
+  if (outcome.type === 'undone') return `the change was undone: ${outcome.reason}`
+  return outcome.type === 'kept' ? 'the change was confirmed' : 'nothing was changed'
+}
+
+class Watchdog {
+  #isMade = false
+
+  constructor(
+    private readonly job: Job,
+    private readonly pve: Pve,
+    private readonly runtime: Runtime,
+  ) {}
+
+  async guard(receive: () => Promise<Order | undefined>, reply: (message: Reply) => void): Promise<Outcome> {
+    const {job, pve, runtime} = this
+    const kind = Object.values(networkKinds).find(({noun}) => noun === job.noun)
+    if (kind === undefined) return {type: 'failed', failure: failure('unexpected', `cannot undo a ${job.noun}`)}
+    const change = {...job.change, kind}
+    // This request also proves that the login works, before anything is changed.
+    const before = await pve.service(UndoService).snapshot(change)
+    if (before.isErr()) return {type: 'failed', failure: before.error}
+
+    // At logout and shutdown, systemd signals every process. The handlers stay until the undo is finished.
+    const stop = new AbortController()
+    const subscriptions = (['SIGHUP', 'SIGINT', 'SIGTERM'] as const).map((signal) =>
+      runtime.onSignal(signal, () => stop.abort()),
+    )
+    const stopKeepAlive = kind.pending === undefined ? keepAlive(pve.connection) : undefined
+    this.log('waiting for confirmation')
+    reply({type: 'armed'})
+    const order = await this.finalOrder(receive, stop.signal)
+    await stopKeepAlive?.()
+    const outcome: Outcome =
+      order.type === 'undo'
+        ? await undoChange(pve, change, order.reason, this.#isMade ? undefined : before.value)
+        : {type: order.type === 'keep' ? 'kept' : 'unchanged'}
+    this.log(outcomeText(outcome))
+    for (const unsubscribe of subscriptions) unsubscribe()
+    return outcome
+  }
+
+  /** Returns the order that ends the wait. The death or silence of the command counts as an order to undo. */
+  private async finalOrder(receive: () => Promise<Order | undefined>, signal: AbortSignal): Promise<Order> {
+    const stopped = new Promise<Order>((resolve) => {
+      signal.addEventListener('abort', () => resolve({type: 'undo', reason: 'the command was interrupted'}))
+    })
+    for (;;) {
+      let timer: NodeJS.Timeout | undefined
+      const silence = new Promise<Order>((resolve) => {
+        timer = setTimeout(() => resolve({type: 'undo', reason: 'it was not confirmed'}), this.job.silenceMs)
+      })
+      const order = await Promise.race([receive(), stopped, silence])
+      clearTimeout(timer)
+      if (order === undefined) return {type: 'undo', reason: 'the command ended without a confirmation'}
+      if (order.type === 'made') this.#isMade = true
+      else if (order.type !== 'wait') return order
+    }
+  }
+
+  private log(text: string): void {
+    const {logFile, title} = this.job
+    const line = printable(oneLine(`${new Date(this.runtime.now()).toISOString()} ${title}: ${text}`))
+    try {
+      fs.mkdirSync(path.dirname(logFile), {recursive: true, mode: 0o700})
+      fs.appendFileSync(logFile, `${line}\n`, {mode: 0o600})
+    } catch {
+      // A full disk must not prevent the undo.
+    }
+  }
+}
+
+/**
+ * Keeps a connection open. A firewall blocks only new connections, so this one can still undo a rule that locks us out.
+ * @returns a function that stops the requests and waits until the connection is idle
+ */
+function keepAlive(connection: Connection): () => Promise<unknown> {
+  let request: Promise<unknown> | undefined
+  const timer = setInterval(() => {
+    request ??= Promise.resolve(connection.request('get', '/version')).finally(() => {
+      request = undefined
+    })
+  }, KEEP_ALIVE_MS)
+  return async () => {
+    clearInterval(timer)
+    return request
+  }
+}

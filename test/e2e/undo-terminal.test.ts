@@ -98,6 +98,7 @@ describe('a change that needs confirmation', () => {
     process.kill(-pid, 'SIGKILL')
     expect(await logged()).to.contain('the change was undone: the command ended without a confirmation')
     expect(await mtu()).to.equal(undefined)
+    while (isRunning()) await sleep(50)
     for (const name of fs.readdirSync(folder, {recursive: true, encoding: 'utf8'})) {
       const file = path.join(folder, name)
       if (fs.statSync(file).isFile()) expect(fs.readFileSync(file, 'utf8')).not.to.match(/demo-root-password|PVE:root/)

@@ -44,7 +44,7 @@ describe('findings', () => {
       disconnected('https://pve1:8006', failure(kind, 'no', kind === 'unreachable' ? {hint: 'Look'} : {})),
     )
     const login = 'homelab auth login https://pve1:8006'
-    const server = {severity: 'error', subject: 'server', message: 'no'}
+    const server = {severity: 'error', subject: 'server', message: 'no', unchecked: true}
     expect(fixes).to.deep.equal([
       {...server, fix: login},
       {...server, fix: login},

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestsCalled, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestsCalled, topicOf, type Guest} from '../../domain/guest.js'
 import {parseSelector} from '../../domain/guest/choose.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 
@@ -195,14 +195,6 @@ function withServiceNames(
   // The next guest of a listed service also takes over the backups of the deleted one.
   const inUse = new Set(named.flatMap(({isGone, service}) => (isGone ? [] : service)))
   return named.filter(({isGone, service}) => !isGone || !inUse.has(service))
-}
-
-/** Returns the identity of a guest. Renaming, migrating and restoring it do not change that, but copies get their own. */
-export function identityOf(type: GuestType, config: Readonly<Record<string, unknown>>): string {
-  const nics = Object.keys(config).filter((key) => /^net\d+$/.test(key))
-  const values = type === 'qemu' ? [config['smbios1']] : nics.sort().map((key) => config[key])
-  const pattern = type === 'qemu' ? /uuid=([^,]+)/ : /hwaddr=([^,]+)/
-  return values.flatMap((value) => pattern.exec(String(value))?.[1] ?? []).join(' ')
 }
 
 /** Returns an unused service name for a guest: `web`, `web-101` if that is taken, or `vm-101` for a VM without a name. */

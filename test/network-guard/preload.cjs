@@ -97,7 +97,7 @@ function guardChildren() {
 }
 
 guardSockets()
-guardDns(dns, (error, args) => void setImmediate(args.at(-1), error))
+guardDns(dns, (error, args) => void setImmediate(() => args.at(-1)(error)))
 guardDns(dns.promises, (error) => Promise.reject(error))
 guardChildren()
 syncBuiltinESMExports()

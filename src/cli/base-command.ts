@@ -251,9 +251,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   async withGrant(failed: Failure): Promise<Failure> {
     if (failed.kind !== 'permission' || this.#pve === undefined) return failed
     const {explainRefusal} = await import('./access/refusal.js')
-    const {login} = await this.settings()
+    const {environment, runtime} = this
+    const context = await this.settings()
     const typed = [...this.commandWords, ...this.argv]
-    return explainRefusal(failed, await this.pve(), {login, typed, commands: this.config.commands})
+    return explainRefusal(failed, await this.pve(), {context, environment, runtime, typed, commands: this.config.commands})
   }
 
   /** Adds a function that is called when the command ends. The last one added is called first. */

@@ -141,7 +141,7 @@ export const duplicateFlag = {
 /** Flag of commands that create a guest. */
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
-    description: 'Keep a guest with this name that exists; start it if --start is given (exit 0).',
+    description: 'Keep an existing guest with this name: complete it if it is unfinished, start it with --start (exit 0).',
     exclusive: ['allow-duplicate', 'print-native'],
   }),
 }

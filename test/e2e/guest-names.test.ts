@@ -116,7 +116,6 @@ describe('names of guests', () => {
   it('leaves an existing clone as it is with --if-not-exists, but a guest of the other kind is none', async () => {
     expect((await run('vm', 'clone', 'git', 'db', '--if-not-exists')).result).to.include({vmid: 100, changed: false})
     expect((await run('vm', 'create', 'playground', '--empty', '--if-not-exists')).exitCode).to.equal(6)
-    expect((await run('vm', 'create', 'db', '--empty', '--count', '2', '--if-not-exists')).exitCode).to.equal(2)
   })
 
   it('refuses a fixed address that another guest has, and asks for none where there is none', async () => {

@@ -314,6 +314,7 @@ export function steady(text: string): string {
     .replaceAll(/\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d/g, 'TIME')
     .replaceAll(/\b20\d{6}(-\d{6})?\b/g, 'TIME')
     .replaceAll(/ctime=\d+/g, 'ctime=TIME')
+    .replaceAll(/(?<=<!-- homelab: \d+ created TIME) unfinished[^>]*(?= -->)/g, '')
     .replaceAll(/,"description":"<!-- homelab: \d+ created TIME -->"|(?:\\n)*<!-- homelab: \d+ created TIME -->/g, '')
     .replaceAll(/(127\.0\.0\.\d:|vzdumptmp|\.tmp\.)\d+/g, '$1…')
     .replaceAll(/(homelab-config-|homelab-|pveupload-)[\da-zA-Z]{6,}\b/g, 'FOLDER')

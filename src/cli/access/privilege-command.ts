@@ -2,17 +2,21 @@ import {splitCommand} from '../../domain/text/split-command.js'
 import {parseCommandLine, type CommandLine} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
 import {BaseCommand} from '../base-command.js'
+import {withNewGuests} from '../new-guest-settings.js'
 import {granteeOf} from './grantee.js'
 
 /** Base of commands that show which privileges other commands need. */
 export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> {
-  protected commandLine(typed: string): CommandLine {
-    return (
+  /** Parses a command, and reads the file and the configuration that its privileges depend on. */
+  protected async commandLine(typed: string): Promise<CommandLine> {
+    const line = (
       parseCommandLine(splitCommand(typed) ?? [], this.config.commands) ??
       this.fail('usage', `unknown command "${typed}"`, {
         hint: `put each command in quotes, e.g. ${this.config.bin} auth role "vm create" "backup run"`,
       })
     )
+    const {environment, runtime} = this
+    return this.unwrap(withNewGuests(line, {context: await this.settings(), environment, runtime}))
   }
 
   /** The user, group or token that the flags name; by default the login of the context. */

@@ -1,18 +1,22 @@
-import type {Login} from '../../config/configuration.js'
 import {parseCommandLine, type KnownCommand} from '../../domain/access/command-line.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Pve} from '../../repositories/pve.js'
 import {CommandAccess} from '../../services/access/command-access.js'
+import {withNewGuests, type SettingSources} from '../new-guest-settings.js'
 import {granteeOf} from './grantee.js'
 
-interface Refused {
-  readonly login: Login | undefined
+interface Refused extends SettingSources {
   readonly typed: readonly string[]
   readonly commands: readonly KnownCommand[]
 }
 
 /** In a separate file, so that it is loaded only after a refusal. */
-export async function explainRefusal(failed: Failure, pve: Pve, {commands, login, typed}: Refused): Promise<Failure> {
+export async function explainRefusal(failed: Failure, pve: Pve, refused: Refused): Promise<Failure> {
+  const {login} = refused.context
   if (login === undefined) return failed
-  return pve.service(CommandAccess).explain(failed, granteeOf(login), parseCommandLine(typed, commands))
+  const typed = parseCommandLine(refused.typed, refused.commands)
+  // The command has already read stdin, so a file from there is gone.
+  const isKnown = typed !== undefined && !typed.args.some((word) => /^(?:-f=?|--file=)?-$/.test(word))
+  const line = isKnown ? await withNewGuests(typed, refused).unwrapOr(typed) : typed
+  return pve.service(CommandAccess).explain(failed, granteeOf(login), line)
 }

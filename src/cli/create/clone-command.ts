@@ -4,8 +4,7 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {GuestCloneService, type ClonedGuest, type ClonePreview} from '../../services/clone/clone.js'
-import {ExistingGuests} from '../../services/create/existing.js'
-import type {StartedGuest} from '../../services/guest/wait.js'
+import {ExistingGuests, type ExistingGuest} from '../../services/create/existing.js'
 import type {ApplyOptions} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {carryOut, applyOptions} from '../change.js'
@@ -56,16 +55,19 @@ export abstract class GuestCloneCommand extends BaseCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof GuestCloneCommand)
-    const expected = {name: args.name, start: false, waitFor: []}
+    const {description, linked, overcommit, pool, snapshot, storage, target, vmid} = flags
+    const node = target === 'auto' ? undefined : target
+    const settings = {node, vmid, creation: defined({pool, storage}), options: defined({description})}
+    const expected = {name: args.name, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
     const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
       flags['if-not-exists'] ? guests.or(created, this.guestType, expected, applyOptions(this, flags)) : created
     if (flags['if-not-exists']) {
       const existing = await this.unwrap(guests.plan(this.guestType, expected, applyOptions(this, flags)))
+      for (const warning of existing?.warnings ?? []) await this.warning(warning)
       if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview)})
     }
 
-    const {description, linked, overcommit, pool, snapshot, storage, target, vmid} = flags
     const {format} = flags as {readonly format?: string}
     const request = {
       ...{type: this.guestType, ...args, linked, allowDuplicate: flags['allow-duplicate'], overcommit},
@@ -75,7 +77,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const plan = await this.unwrap(orExisting((await this.use(GuestCloneService)).plan(request)))
     if (!('apply' in plan)) return this.present(plan, {text: createdText(plan)})
     const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
-    return carryOut<ClonePreview, ClonedGuest | StartedGuest>(this, clone, flags, {
+    return carryOut<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,
       planned: (preview) => `would create ${cloneText(preview)}`,
       done: (made) =>

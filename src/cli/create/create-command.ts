@@ -1,11 +1,10 @@
 import {ok} from 'neverthrow'
+import {numberedNames} from '../../domain/create/names.js'
 import {nameOf, guestNoun} from '../../domain/guest.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
 import type {GuestBatch, GuestCreateRequest} from '../../services/create/request.js'
 import type {GuestCreatePlan, GuestCreateService} from '../../services/create/create.js'
-import {ExistingGuests} from '../../services/create/existing.js'
-import type {StartedGuest} from '../../services/guest/wait.js'
-import type {GuestChange} from '../../services/lookup/guests.js'
+import {ExistingGuests, type ExistingGuest, type ExistingPlan} from '../../services/create/existing.js'
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {carryOutAll, applyOptions, plannedTogether} from '../change.js'
@@ -60,8 +59,9 @@ export abstract class GuestCreateCommand extends BaseCommand {
     isRepeated = false,
   ): Promise<object> {
     const allowDuplicate = flags['allow-duplicate']
-    const batches = orders.map((order) => ({...order, request: {...order.request, allowDuplicate}}))
-    const existing = flags['if-not-exists'] ? await this.existing(batches, flags) : []
+    const requested = orders.map((order) => ({...order, request: {...order.request, allowDuplicate}}))
+    const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
+    const existing = flags['if-not-exists'] ? await this.existing(service, batches, flags) : []
     const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))
     const checked = missing.length === 0 ? ok([]) : await service.plan(missing)
     // Another client may have created one of the guests since `existing` has checked.
@@ -71,9 +71,9 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const guests = await this.use(ExistingGuests)
     const orExisting = (plan: GuestCreatePlan, {request}: GuestBatch<R>) => ({
       ...plan,
-      apply: (options: ApplyOptions) => guests.or(plan.apply(options), this.guestType, request, options),
+      apply: (options: ApplyOptions) => guests.or(plan.apply(options), this.guestType, service.expected(request), options),
     })
-    const plans: Plan<GuestChange | GuestPreview, CreatedGuest | StartedGuest>[] = [
+    const plans: Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>[] = [
       ...existing,
       // With --if-not-exists, there is exactly one plan for each request.
       ...planned.map((plan, index) => (flags['if-not-exists'] ? orExisting(plan, missing[index]!) : plan)),
@@ -91,24 +91,27 @@ export abstract class GuestCreateCommand extends BaseCommand {
     })
   }
 
-  /** Plans to start guests that already exist, if necessary. */
-  private async existing(
-    batches: readonly {readonly count?: number; readonly request: GuestCreateRequest}[],
-    flags: CreationFlags,
-  ): Promise<Plan<GuestChange, StartedGuest>[]> {
-    if (batches.some(({count}) => count !== undefined)) {
-      this.fail('usage', '--if-not-exists cannot be combined with --count', {
-        hint: 'Create the guests one by one',
-        details: {field: 'if-not-exists'},
-      })
-    }
+  /** Splits a batch, because some of its guests may exist and others not. */
+  private singleGuests<R extends GuestCreateRequest>({count, request}: GuestBatch<R>): GuestBatch<R>[] {
+    if (count === undefined) return [{request}]
+    const {vmid} = request
+    return this.unwrap(numberedNames(request.name, count)).map((name, index) => ({
+      request: {...request, name, ...(vmid !== undefined && {vmid: vmid + index})},
+    }))
+  }
 
+  /** Plans to complete or start guests that already exist, if necessary. */
+  private async existing<R extends GuestCreateRequest>(
+    service: GuestCreateService<R>,
+    batches: readonly GuestBatch<R>[],
+    flags: CreationFlags,
+  ): Promise<ExistingPlan[]> {
     if (!flags.wait && batches.some(({request}) => request.waitFor.length > 0))
       this.fail('usage', '--no-wait contradicts --wait-for', {hint: 'leave one of them out'})
     const guests = await this.use(ExistingGuests)
     const options = applyOptions(this, flags)
     const found = await Promise.all(
-      batches.map(({request}) => this.unwrap(guests.plan(this.guestType, request, options))),
+      batches.map(({request}) => this.unwrap(guests.plan(this.guestType, service.expected(request), options))),
     )
     return found.filter((plan) => plan !== undefined)
   }

@@ -1,6 +1,6 @@
 import {guestLabel} from '../../domain/guest.js'
 import type {CreatedGuest, GuestPreview, GuestSource, PlacementReport} from '../../services/create/report.js'
-import type {StartedGuest} from '../../services/guest/wait.js'
+import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {metConditions} from '../guest/wait-for-flag.js'
 
@@ -16,8 +16,13 @@ function sourceText(source: GuestSource): string {
   return `from ${source.kind === 'template' ? (source.name ?? source.vmid) : source.volume}`
 }
 
-export function createdText(guest: CreatedGuest | StartedGuest): string {
+export function createdText(guest: CreatedGuest | ExistingGuest): string {
   if (!('source' in guest)) {
+    if (guest.resumed === true) {
+      const running = guest.status === 'running' ? ' and running' : ''
+      return `${guestLabel(guest)} on ${guest.node} was unfinished, and is now complete${running}`
+    }
+
     const met = metConditions(guest.conditions ?? [])
     return `${existingText(guest)}${guest.changed ? ' and was started' : ''}${met === '' ? '' : `; ${met}`}`
   }
@@ -28,7 +33,8 @@ export function createdText(guest: CreatedGuest | StartedGuest): string {
   return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${task.durationSeconds}s`
 }
 
-export function previewText(plan: GuestChange | GuestPreview): string {
+export function previewText(plan: ExistingGuest | GuestPreview): string {
+  if ('resumed' in plan) return `${guestLabel(plan)} on ${plan.node} is unfinished, would complete it`
   if (!('source' in plan)) return `${existingText(plan)}${plan.changed ? ', would start it' : ''}`
   return [
     `${guestLabel(plan)}:`,

@@ -33,7 +33,7 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
 
   override async run(): Promise<Checked> {
     const {argv, flags} = await this.parse(AuthCheck)
-    const line = this.commandLine((argv as string[]).join(' '))
+    const line = await this.commandLine((argv as string[]).join(' '))
     const privileges = await this.unwrap((await this.use(CommandAccess)).check(line, flags.path ?? []))
     const allowed = privileges.every(({granted}) => granted)
     if (!allowed) this.endWith(EXIT_CODES['check-failed'])

@@ -14,12 +14,13 @@ interface SmallestRole {
 
 export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   static override summary = 'Show the smallest role that is enough for some commands.'
-  static override description = `Prints the privileges that the commands need to work as they do for an administrator, and the commands that create a role with them and grant it. Include the flags that you use: they can need more. Nothing is changed.
+  static override description = `Prints the privileges that the commands need to work as they do for an administrator, and the commands that create a role with them and grant it. Include the flags that you use: they can need more. For vm create and lxc create, the file (-f), the machine class and the defaults of the configuration count too. Nothing is changed.
 
 A role on a path replaces those that the same user, token or group inherits there, so use a user or token of its own.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> "vm create" "backup run"',
     '<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token automation@pve!ci',
+    '<%= config.bin %> <%= command.id %> "vm create -f web.yaml --start"',
     `<%= config.bin %> <%= command.id %> "vm start" --jq '.commands[]'`,
   ]
 
@@ -36,9 +37,8 @@ A role on a path replaces those that the same user, token or group inherits ther
     const {argv, flags} = await this.parse(AuthRole)
     const typed = argv as string[]
     // Without quotes, all words are one command.
-    const lines = (typed.some((word) => word.includes(' ')) ? typed : [typed.join(' ')]).map((one) =>
-      this.commandLine(one),
-    )
+    const quoted = typed.some((word) => word.includes(' ')) ? typed : [typed.join(' ')]
+    const lines = await Promise.all(quoted.map((line) => this.commandLine(line)))
     const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines))
     const grantee = await this.grantee(flags)
     const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee)

@@ -6,7 +6,14 @@ export interface CommandLine {
   readonly words: readonly string[]
   /** The long flags and settings, without their values, e.g. `--start` and `memory=`. They decide which privileges the command needs. */
   readonly options: readonly string[]
+  /** Everything after the command, as typed. */
+  readonly args: readonly string[]
+  /** For `vm create` and `lxc create`: the settings of each guest, including those from its file and the configuration. */
+  readonly newGuests?: readonly NewGuestSettings[]
 }
+
+/** Pairs of a flag without dashes and its value, e.g. `['cores', '4']`. The value is empty if it is unknown. */
+export type NewGuestSettings = readonly (readonly [flag: string, value: string])[]
 
 export interface KnownCommand {
   /** `proxmox:vm:start` */
@@ -26,6 +33,7 @@ export function parseCommandLine(typed: readonly string[], commands: readonly Kn
       const own = rest.includes('--') ? rest.slice(0, rest.indexOf('--')) : rest
       return {
         command: known.id.replaceAll(':', ' '),
+        args: own,
         words: own.filter((word) => !word.startsWith('-')),
         options: [...new Set(own.flatMap((word) => /^(?:--[\w-]+|[a-z]+\d*=)/.exec(word)?.[0] ?? []))],
       }

@@ -51,12 +51,16 @@ export function recordedUses({command}: Pick<CommandLine, 'command'>, release: s
   const newer = Number.parseInt(release) >= 9 ? usesIn(RECORDED_PRIVILEGES['9.2']) : []
   const uses = newer.length > 0 ? newer : usesIn(RECORDED_PRIVILEGES['8.4'])
   const known = uses.filter(({grants}) => !grants.includes(UNKNOWN))
-  if (Number.parseInt(release) >= 8) return known
-  return known.map((use) => ({...use, grants: use.grants.flatMap((grant) => IN_RELEASE_7.get(grant) ?? grant)}))
+  return known.map((use) => ({...use, grants: inRelease(use.grants, release)}))
+}
+
+/** Replaces the privileges that Proxmox VE 7 does not have, if the server runs that release. */
+export function inRelease(grants: readonly string[], release: string): readonly string[] {
+  return Number.parseInt(release) >= 8 ? grants : grants.flatMap((grant) => IN_RELEASE_7.get(grant) ?? grant)
 }
 
 /** The settings to choose from (`memory=`, `cores=`) if the privileges depend on them and none is given. */
-export function missingSettings({options}: CommandLine, uses: readonly RecordedUse[]): readonly string[] {
+export function missingSettings({options}: Pick<CommandLine, 'options'>, uses: readonly RecordedUse[]): readonly string[] {
   const isClear = uses.some((use) => use.options.length === 0 || use.options.some((one) => options.includes(one)))
   const settings = new Set(uses.flatMap((use) => use.options.filter((option) => option.endsWith('='))))
   return isClear || settings.size < 2 ? [] : [...settings]

@@ -1,22 +1,66 @@
 /**
  * Marks guests that homelab has created: `<!-- homelab: 104 created 2026-12-20T22:50:00.000Z -->`. The web interface does not
  * show comments. A clone inherits the notes, but has another VMID.
+ *
+ * Until the last step of the creation is done, the time is followed by `unfinished` and the fields of `Unfinished`. The notes are
+ * the only free text that a clone request accepts, so the guest never exists without the mark.
  */
-const MARK = /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z) -->/g
+const MARK = /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
 
-/** Adds the creation time to the notes of a new guest, and removes that of the guest it was cloned from. */
-export function withOrigin(notes: unknown, vmid: number, createdMs: number): string {
-  return `${withoutOrigin(notes)}\n\n<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()} -->`.trimStart()
+/** The facts that a retry needs to finish a guest, and cannot read from its half-changed configuration. */
+export interface Unfinished {
+  /** VMID and name of the template; empty if the guest is not a clone. */
+  readonly template: readonly string[]
+  /** For a clone, the keys of the disks and NICs that it inherited. Otherwise the keys of the disks to import. */
+  readonly devices: readonly string[]
+  /** Key of the template's boot disk. */
+  readonly bootDisk?: string
 }
 
-/** Notes without the creation time. */
+/** The contents of the mark. */
+export interface Origin {
+  /** In ms since 1970. */
+  readonly createdMs: number
+  readonly unfinished?: Unfinished | undefined
+}
+
+/** Adds the mark to the notes of a guest, and removes any other, e.g. that of the guest it was cloned from. */
+export function withOrigin(notes: unknown, vmid: number, {createdMs, unfinished}: Origin): string {
+  const state = unfinished === undefined ? '' : ` ${unfinishedText(unfinished)}`
+  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${state} -->`
+  return `${withoutOrigin(notes)}\n\n${mark}`.trimStart()
+}
+
+/** Notes without the mark. */
 export function withoutOrigin(notes: unknown): string {
   return typeof notes === 'string' ? notes.replaceAll(MARK, '').replace(/\n$/, '') : ''
 }
 
+/** Reads the mark of a guest; undefined if homelab did not create the guest, or if the mark was removed. */
+export function readOrigin(notes: unknown, vmid: number): Origin | undefined {
+  const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
+  const [, , time = '', state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
+  const createdMs = Date.parse(time)
+  if (Number.isNaN(createdMs)) return undefined
+  return state === undefined ? {createdMs} : {createdMs, unfinished: parseUnfinished(state)}
+}
+
 /** When homelab created the guest, in ms since 1970; undefined if it did not, or if the mark was removed. */
 export function createdAt(notes: unknown, vmid: number): number | undefined {
-  const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
-  const time = Date.parse(marks.find(([, owner]) => Number(owner) === vmid)?.[2] ?? '')
-  return Number.isNaN(time) ? undefined : time
+  return readOrigin(notes, vmid)?.createdMs
+}
+
+function unfinishedText({bootDisk, devices, template}: Unfinished): string {
+  const fields = Object.entries({template, devices, boot: bootDisk === undefined ? [] : [bootDisk]})
+    // These words come from the server, and must not end the comment.
+    .map(([name, words]) => `${name}=${words.filter((word) => /^[\w.-]+$/.test(word)).join(',')}`)
+    .filter((field) => !field.endsWith('='))
+  return ['unfinished', ...fields].join(' ')
+}
+
+function parseUnfinished(text: string): Unfinished {
+  const fields = new Map(text.split(' ').map((field) => field.split('=') as [string, string | undefined]))
+  const words = (name: string): string[] => fields.get(name)?.split(',') ?? []
+  const [bootDisk] = words('boot')
+  return {template: words('template'), devices: words('devices'), ...(bootDisk !== undefined && {bootDisk})}
 }

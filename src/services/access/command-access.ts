@@ -8,6 +8,7 @@ import {
   type PathPrivileges,
 } from '../../domain/access/command-privileges.js'
 import type {CommandLine} from '../../domain/access/command-line.js'
+import {creationGrants} from '../../domain/access/creation-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestsCalled} from '../../domain/guest.js'
@@ -35,6 +36,12 @@ export class CommandAccess extends Service {
       .andThen((release): Result<readonly PathPrivileges[], Failure> => {
         const grants: string[] = []
         for (const line of lines) {
+          if (line.newGuests !== undefined) {
+            const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
+            grants.push(...line.newGuests.flatMap((settings) => creationGrants(type, settings, release)))
+            continue
+          }
+
           const uses = recordedUses(line, release)
           if (uses.length === 0) {
             return fail('not-found', `the privileges for "${line.command}" are not known`, {
@@ -98,7 +105,7 @@ export class CommandAccess extends Service {
     if (first === undefined) return failed
     if (others.length === 0 && first.privileges.length === 1) return this.withGrant(failed, first, grantee)
     const list = missing.map((one) => `${one.privileges.join(', ')} on ${one.path}`).join('; ')
-    const command = `homelab auth role ${shellWord([line.command, ...line.options].join(' '))} ${grantFlag(grantee)}`
+    const command = `homelab auth role ${shellWord([line.command, ...flagsToRepeat(line)].join(' '))} ${grantFlag(grantee)}`
     return {
       ...failed,
       hint: `Missing privileges: ${list}. To see the commands that grant them: ${command}`,
@@ -135,6 +142,16 @@ function isForNewGuest({command}: CommandLine, privilege: string): boolean {
   return (
     / (clone|create|restore)$/.test(command) && !/^proxmox (snapshot|job) /.test(command) && privilege !== 'VM.Clone'
   )
+}
+
+/** The flags for `auth role`. It needs the values of those that name further settings, but no others: they may be secret. */
+function flagsToRepeat({args, newGuests, options}: CommandLine): readonly string[] {
+  if (newGuests === undefined) return options
+  const kept = args.flatMap((word, index) => {
+    if (/^(?:-f|--file|--class)$/.test(word)) return [word, shellWord(args[index + 1] ?? '')]
+    return /^(?:-f.|--file=|--class=)/.test(word) ? [shellWord(word)] : []
+  })
+  return [...kept, ...options.filter((option) => option !== '--file' && option !== '--class')]
 }
 
 const toWhom = ({kind}: Grantee): string =>

@@ -11,6 +11,7 @@ import {PoolRepository} from '../../repositories/cluster/pools.js'
 import {Visibility} from '../access/visibility.js'
 import {VmidPicker} from '../create/free-vmid.js'
 import {NameClaim} from '../create/name-claim.js'
+import {TakenCheck} from '../create/taken.js'
 import {following} from '../lookup/follow-guest.js'
 import {resolveGuest} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
@@ -89,7 +90,9 @@ export class GuestCloneService extends Service {
       .asyncAndThen(() => this.cluster.current({storages: storage === undefined ? [] : [storage]}))
       .andThen((resources) =>
         checkFree(request, resources)
-          .asyncAndThen(() => this.findSource(request, resources))
+          .asyncAndThen(() => okAsync())
+          .orElse((taken) => this.pve.service(TakenCheck).explain(taken, resources.guests))
+          .andThen(() => this.findSource(request, resources))
           .andThen((found) =>
             this.place(request, found, resources).andThen((placed) => {
               const wanted = defined({vmid, span: request.vmidsOn?.(placed.node)})

@@ -1,4 +1,6 @@
-import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {creationOn} from '../../domain/create/defaults.js'
+import {otherSource, remainingOptions} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
@@ -11,8 +13,9 @@ import {PreparedClones} from './prepared.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Pve} from '../../repositories/pve.js'
+import type {SetupSteps} from '../create/finish.js'
 import type {GuestCreateRequest} from '../create/request.js'
-import type {GuestMaker, PreparedGuests} from '../create/sources.js'
+import type {GuestMaker, PreparedGuests, UnfinishedGuest} from '../create/sources.js'
 import type {TemplateRecipe} from './settings.js'
 
 /** Creates guests by cloning a template. */
@@ -29,9 +32,7 @@ export class GuestCloneMaker<R extends GuestCreateRequest> extends Service imple
     const source = recipe.sourceOf(request)
     if (source === undefined) return failAsync('unexpected', 'a clone needs a template')
     const {description, linked, template} = source
-    // Additional disks get the default format of their storage.
-    const options: typeof recipe.options = (...requested) =>
-      recipe.options(...requested).map((all) => withDiskFormats(all, resources.storages))
+    const options = this.optionsIn(resources)
     return recipe
       .check(request)
       .andThen(() => checkStorage(request, linked))
@@ -43,6 +44,24 @@ export class GuestCloneMaker<R extends GuestCreateRequest> extends Service imple
         const order = {request, copies, recipe: {...recipe, options}, linked, ...defined({description})}
         return new PreparedClones(order, this.pve)
       })
+  }
+
+  resume(request: R, {guest, mark, resources}: UnfinishedGuest): Result<SetupSteps, Failure> {
+    const {recipe} = this
+    const template = recipe.sourceOf(request)?.template.replace(/^vmid=/, '')
+    if (template === undefined || !mark.template.includes(template)) return err(otherSource(guest, mark))
+    const options = this.optionsIn(resources)
+    const {diskBytes} = creationOn(guest.node, request.layers)
+    return recipe.check(request).map(() => ({
+      configure: (config) =>
+        remainingOptions(recipe.type, mark, config, (inherited) => options(request, guest.node, inherited)),
+      ...defined({diskBytes, bootDisk: mark.bootDisk}),
+    }))
+  }
+
+  /** The options of the recipe. Additional disks get the default format of their storage. */
+  private optionsIn({storages}: ClusterResources): TemplateRecipe<R>['options'] {
+    return (...requested) => this.recipe.options(...requested).map((all) => withDiskFormats(all, storages))
   }
 }
 

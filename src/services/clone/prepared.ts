@@ -1,6 +1,7 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {cloneObstacle} from '../../domain/create/clone-check.js'
 import {creationOn} from '../../domain/create/defaults.js'
+import {remainingOptions, unfinishedClone} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import {proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import type {Failure} from '../../domain/failure.js'
@@ -17,6 +18,7 @@ import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {noLinkedClones, type StorageRule} from '../../domain/snapshot/limits.js'
 import {cloneParameters, GuestRepository, type CloneOptions} from '../../repositories/guest/guests.js'
+import {hasSteps, type Finish} from '../create/finish.js'
 import {checkRootOnly, nativeOptions, setLine} from '../create/native.js'
 import {placementReport, templateSource, type PlacementReport} from '../create/report.js'
 import {
@@ -36,7 +38,6 @@ import {optionSteps, type CloneRecipe} from './settings.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {Pve} from '../../repositories/pve.js'
-import type {Finish} from '../create/finish.js'
 import type {MadeGuest, PlacedGuest, PreparedGuests} from '../create/sources.js'
 import type {ApplyOptions} from '../operation/plan.js'
 
@@ -258,14 +259,12 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
       describe: (vmid) => `clone of ${guestLabel(source)} to VMID ${vmid}`,
       send: (vmid) => {
         const options = this.cloneOptions(guest.name, vmid, candidate)
-        // If the source's notes cannot be read, the clone keeps them unchanged.
-        return this.config(source)
-          .map((config) => ({
-            ...options,
-            description: withOrigin(options.description ?? config['description'], vmid, this.pve.serverClock.now()),
-          }))
-          .orElse(() => okAsync(options))
-          .andThen((all) => guests.clone(source, all))
+        return this.config(source).andThen((config) => {
+          const unfinished = this.finishOn(candidate, config).isMarked ? unfinishedClone(source, config) : undefined
+          const origin = {createdMs: this.pve.serverClock.now(), unfinished}
+          const description = withOrigin(options.description ?? config['description'], vmid, origin)
+          return guests.clone(source, {...options, description})
+        })
       },
       task: (vmid) => ({
         ...{node, vmid: from, type: type === 'qemu' ? 'qmclone' : 'vzclone'},
@@ -300,9 +299,12 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
     const {recipe, request} = this.order
     const {removeOnFailure, start, waitFor} = request
     const optionsFor = (config: Config) => recipe.options(request, candidate.node, config)
+    const mark = unfinishedClone(candidate.source, template)
+    const configure = (config: Config) => remainingOptions(recipe.type, mark, config, optionsFor)
     const isPlain = Object.keys(optionsFor(template).unwrapOr({})).length === 0
     const diskBytes = this.growthOf(candidate)
-    return {start, waitFor, removeOnFailure, ...(!isPlain && {configure: optionsFor}), ...defined({diskBytes})}
+    const finish = {start, waitFor, removeOnFailure, ...(!isPlain && {configure}), ...defined({diskBytes})}
+    return {...finish, isMarked: hasSteps(finish)}
   }
 
   private native(

@@ -2,6 +2,7 @@ import {okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {checkMemory} from '../../domain/create/memory.js'
 import {creationOn} from '../../domain/create/defaults.js'
+import {containerSettings, type RequestedSettings} from '../../domain/create/differences.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestsCalled, type Guest} from '../../domain/guest.js'
 import {leavesStorageOpen} from '../../domain/create/new-container.js'
@@ -29,6 +30,10 @@ export class ContainerCreation extends Service implements GuestCreation<Containe
     return source.kind === 'appliance' && isTemplate(source.name, guests)
       ? this.fromTemplates
       : this.pve.service(ContainerNewMaker)
+  }
+
+  settings({setup}: ContainerCreateRequest): Omit<RequestedSettings, 'creation'> {
+    return containerSettings(setup)
   }
 
   storages({fetch: {templateStorage}, setup: {mounts, rootDisk}}: ContainerCreateRequest): string[] {

@@ -5,6 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {goesOn} from '../operation/wait-options.js'
+import type {Expected} from './existing.js'
 import {GuestFinishService} from './finish.js'
 import {NameClaim} from './name-claim.js'
 
@@ -24,6 +25,22 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
   /** A plan for each guest, if all of them can be created. */
   plan(batches: readonly GuestBatch<R>[]): ResultAsync<GuestCreatePlan[], Failure> {
     return this.preparation.prepare(batches).map((all) => all.map((prepared) => this.planOf(prepared)))
+  }
+
+  /** Describes a request for `ExistingGuests`, which compares or completes a guest that already has the name. */
+  expected(request: R): Expected {
+    const {creation} = this.preparation
+    const {layers, name, node, start, vmid, waitFor} = request
+    // Defaults are for new guests only. The disk size and storage of a machine class do not apply to every source.
+    const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
+    const explicit = {...ofClass, ...layers.requested}
+    return {
+      name,
+      start,
+      waitFor,
+      settings: {...creation.settings(request), node, vmid, creation: explicit},
+      resume: (unfinished) => creation.makerOf(request, unfinished.resources).resume(request, unfinished),
+    }
   }
 
   private planOf(prepared: PreparedGuest): GuestCreatePlan {
@@ -89,7 +106,7 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
     const fresh = {vmid, name, type, node, made: what} as const
     const claimed = sharesName ? ok(undefined) : await this.names.settle(fresh, options)
     if (claimed.isErr()) return err(claimed.error)
-    const finished = await this.finisher.finish(fresh, finish, options)
+    const finished = await this.finisher.finish(fresh, {...finish, sharesName}, options)
     return finished.map(({status, steps: later, warnings}) => {
       for (const text of warnings) options.onWarning?.(`${name}: ${text}`)
       const steps = [...made.value.steps, ...later]

@@ -1,39 +1,74 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../domain/failure.js'
+import {
+  differenceText,
+  settingDifferences,
+  type RequestedSettings,
+  type SettingDifference,
+} from '../../domain/create/differences.js'
+import {finishHint} from '../../domain/create/unfinished.js'
+import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
+import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
-import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {makePlan, type Plan} from '../operation/plan.js'
+import {changeOf} from '../lookup/guests.js'
+import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {patience, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
+import {GuestFinishService, type Finish, type FinishStep, type SetupSteps} from './finish.js'
 import type {GuestCreateRequest} from './request.js'
+import type {UnfinishedGuest} from './sources.js'
+
+type Config = Readonly<Record<string, unknown>>
 
 /** What a command with `--if-not-exists` expects of an existing guest. */
-type Expected = Pick<GuestCreateRequest, 'name' | 'start' | 'waitFor'>
+export interface Expected extends Pick<GuestCreateRequest, 'name' | 'start' | 'waitFor'> {
+  /** Absent: the settings are not compared. */
+  readonly settings?: RequestedSettings | undefined
+  /** Returns the steps that complete an unfinished guest. Absent if the command cannot complete one. */
+  readonly resume?: (unfinished: UnfinishedGuest) => Result<SetupSteps, Failure>
+}
 
-/** Finds the existing guests of commands with `--if-not-exists`, and starts them if necessary. */
+/** The JSON output of `--if-not-exists` for a guest that exists, also with `--dry-run`. */
+export interface ExistingGuest extends StartedGuest {
+  /** True if an earlier command left the guest unfinished, and this one completes it. */
+  readonly resumed?: true
+  /** The steps that completed the guest. */
+  readonly steps?: readonly FinishStep[]
+  /** Settings that are not as requested, and were not changed. */
+  readonly differences?: readonly SettingDifference[]
+  readonly warnings?: readonly string[]
+}
+
+export type ExistingPlan = Plan<ExistingGuest, ExistingGuest>
+
+/** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
 export class ExistingGuests extends Service {
+  private readonly finisher = this.pve.service(GuestFinishService)
   private readonly power = this.pve.service(PowerService)
   private readonly waits = this.pve.service(WaitService)
 
   /**
-   * Plans to start the existing guest if the command requests that, and to wait for its conditions. Undefined if no guest has
-   * this type and name; templates are ignored. Fails for a guest whose creation has not finished.
+   * Plans the remaining steps of an unfinished guest. For a finished one, lists the differences and plans only the requested start
+   * and wait. Undefined if no guest has this type and name; templates are ignored.
+   * @returns `locked` if the task that created the guest was interrupted; `conflict` if this command cannot complete the guest
    */
-  plan(
-    type: GuestType,
-    expected: Expected,
-    options: WaitOptions,
-  ): ResultAsync<Plan<GuestChange, StartedGuest> | undefined, Failure> {
-    return new ResultAsync(this.find(type, expected.name, options)).andThen((guest) =>
-      guest === undefined
-        ? okAsync(undefined)
-        : this.checkFinished(guest).andThen((status) => this.complete({...guest, status}, expected)),
-    )
+  plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
+    return new ResultAsync(this.find(type, expected.name, options)).andThen((listed) => {
+      if (listed === undefined) return okAsync(undefined)
+      return this.checkUnlocked(listed).andThen((status) => {
+        const guest = {...listed, status}
+        return this.guests.config(guest).andThen((config) => {
+          const mark = readOrigin(config['description'], guest.vmid)?.unfinished
+          return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected)
+        })
+      })
+    })
   }
 
   /** For use after a failed creation: if another client has just created the guest, this one is used. */
@@ -42,27 +77,97 @@ export class ExistingGuests extends Service {
     type: GuestType,
     expected: Expected,
     options: WaitOptions,
-  ): ResultAsync<Created | StartedGuest, Failure> {
+  ): ResultAsync<Created | ExistingGuest, Failure> {
     return created.orElse((failed) =>
       failed.kind === 'already-exists' || failed.kind === 'vmid-conflict'
-        ? this.plan(type, expected, options).andThen((plan) =>
-            plan === undefined ? errAsync(failed) : plan.apply(options),
-          )
+        ? this.plan(type, expected, options).andThen((plan) => {
+            if (plan === undefined) return errAsync(failed)
+            for (const warning of plan.warnings) options.onWarning?.(warning)
+            return plan.apply(options)
+          })
         : errAsync(failed),
     )
   }
 
-  private complete(guest: Guest, {start, waitFor}: Expected): ResultAsync<Plan<GuestChange, StartedGuest>, Failure> {
-    const found = changeOf(guest, guest.status, false)
-    if (!start) return okAsync(makePlan({preview: found, changes: false, apply: () => okAsync(found)}))
+  private keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
+    const compared = compare(guest, config, settings)
+    const {warnings = []} = compared
+    const found = {...changeOf(guest, guest.status, false), ...compared}
+    if (!start) return okAsync(makePlan({preview: found, changes: false, warnings, apply: () => okAsync(found)}))
     const possible = waitFor.length === 0 ? okAsync() : this.waits.check(guest, {conditions: waitFor, any: false})
     return possible
       .andThen(() => this.power.plan('start', guest, {}))
       .map((plan) => this.waits.afterStart({...plan, preview: {...found, ...plan.preview}}, guest, waitFor))
+      .map((plan) => ({
+        ...plan,
+        warnings: [...plan.warnings, ...warnings],
+        apply: (options) => plan.apply(options).map((started) => ({...started, ...compared})),
+      }))
+  }
+
+  private resume(guest: Guest, mark: Unfinished, expected: Expected): ResultAsync<ExistingPlan, Failure> {
+    const {resume, start, waitFor} = expected
+    if (resume === undefined) {
+      return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
+        hint: finishHint(guest),
+        details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
+      })
+    }
+
+    return this.cluster
+      .resources()
+      .andThen((resources) => resume({guest, mark, resources}))
+      .map((setup) => {
+        const finish: Finish = {
+          ...setup,
+          configure: (config) =>
+            (setup.configure?.(config) ?? ok<GuestOptions, Failure>({})).map((all) => changedOptions(guest, all, config)),
+          start,
+          waitFor,
+          isMarked: true,
+          isRunning: guest.status === 'running',
+          // The guest may have been used since the first attempt, so it is never removed.
+          removeOnFailure: false,
+        }
+        return makePlan({
+          preview: {...changeOf(guest, guest.status, true), resumed: true as const},
+          apply: (options) => new ResultAsync(this.complete(guest, mark, finish, expected, options)),
+        })
+      })
+  }
+
+  private async complete(
+    guest: Guest,
+    mark: Unfinished,
+    finish: Finish,
+    {name, settings}: Expected,
+    options: ApplyOptions,
+  ): Promise<Result<ExistingGuest, Failure>> {
+    const label = guestLabel(guest)
+    if (options.detach === true) {
+      return fail('usage', `--no-wait cannot finish the creation of ${label}`, {hint: 'Leave --no-wait out'})
+    }
+
+    const made = mark.template.length > 0 ? 'clone' : 'create'
+    const finished = await this.finisher.finish({...guest, name, made}, finish, options)
+    if (finished.isErr()) return err(finished.error)
+    const config = await this.guests.config(guest)
+    if (config.isErr()) return err(config.error)
+    const {status, steps} = finished.value
+    // The request may have changed since the first attempt, in settings that are only applied at the creation.
+    const compared = compare(guest, config.value, settings)
+    const warnings = [...finished.value.warnings.map((text) => `${name}: ${text}`), ...(compared.warnings ?? [])]
+    if (finish.isRunning === true && steps.some(({step}) => step === 'configure')) {
+      const reboot = `homelab proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`
+      warnings.push(`${label} was already running, so some settings may need a restart: ${reboot}`)
+    }
+
+    for (const warning of warnings) options.onWarning?.(warning)
+    return ok({...changeOf(guest, status, true), resumed: true, steps, ...compared, ...(warnings.length > 0 && {warnings})})
   }
 
   private async find(type: GuestType, name: string, options: WaitOptions): Promise<Result<Guest | undefined, Failure>> {
-    const what = 'a clone that has no name yet'
+    const what = 'a guest that is being created'
     return until(
       async () => {
         const current = await this.cluster.current({type})
@@ -70,7 +175,7 @@ export class ExistingGuests extends Service {
         const guests = current.value.guests.filter((guest) => guest.type === type && !guest.template)
         const [guest, ...others] = guests.filter((one) => one.name === name)
         if (others.length > 0 && guest !== undefined) return err(ambiguousGuest(name, [guest, ...others], type))
-        if (guest !== undefined || !(await this.isCloning(guests))) return ok(guest)
+        if (!(await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest)))) return ok(guest)
         options.onStep?.({text: `waiting for ${what}`})
         return undefined
       },
@@ -86,8 +191,19 @@ export class ExistingGuests extends Service {
     return tasks.unwrapOr([]).some(({state, type}) => type === 'qmclone' && state === 'running')
   }
 
-  /** Status of the guest. Fails if its creation has not finished. */
-  private checkFinished(guest: Guest): ResultAsync<Guest['status'], Failure> {
+  /** True if the task that creates the guest is still running, which it does even after its command was killed. */
+  private async isCreating(guest: Guest): Promise<boolean> {
+    if (guest.lock !== 'clone' && guest.lock !== 'create') return false
+    const tasks = await this.taskList.recent()
+    const [clone, create] = guest.type === 'qemu' ? ['qmclone', 'qmcreate'] : ['vzclone', 'vzcreate']
+    // A clone task has the VMID of its source.
+    return tasks
+      .unwrapOr([])
+      .some(({id, state, type}) => state === 'running' && (type === clone || (type === create && id === String(guest.vmid))))
+  }
+
+  /** Status of the guest. Fails if it is still locked by its creation. */
+  private checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
     return this.guests.current(guest).andThen(({lock, status}) => {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
       const topic = topicOf(guest.type)
@@ -97,4 +213,26 @@ export class ExistingGuests extends Service {
       })
     })
   }
+}
+
+function compare(
+  guest: Guest,
+  config: Config,
+  settings: RequestedSettings | undefined,
+): Pick<ExistingGuest, 'differences' | 'warnings'> {
+  const differences = settings === undefined ? [] : settingDifferences(settings, guest, config)
+  if (differences.length === 0) return {}
+  const list = differences.map((difference) => differenceText(difference)).join('; ')
+  const show = `homelab proxmox ${topicOf(guest.type)} show ${guest.vmid}`
+  return {differences, warnings: [`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}
+}
+
+/** Leaves out the options that already have their value. A password cannot be compared, so it is always kept. */
+function changedOptions({type}: Guest, options: GuestOptions, config: Config): GuestOptions {
+  return Object.fromEntries(
+    Object.entries(options).filter(([key, value]) => {
+      const requested = readConfigValue(type, key, value)
+      return requested === undefined || !sameConfigValue(key, requested, readConfigValue(type, key, config[key]))
+    }),
+  )
 }

@@ -1,6 +1,8 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {allocatesVolume, finishHint} from '../../domain/create/unfinished.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {readOrigin, withOrigin} from '../../domain/guest-config/origin.js'
 import {topicOf, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {isAlreadyRunning, isGuestNotThere} from '../../repositories/failure.js'
@@ -23,13 +25,25 @@ export interface FreshGuest extends GuestOnNode {
   readonly made?: 'clone' | 'create'
 }
 
-export interface Finish {
+/** The steps between the creation of a guest and its start. Each can be repeated after a failure. */
+export interface SetupSteps {
   /** Returns the options to set, calculated from the guest's configuration. */
   readonly configure?: (config: Readonly<Record<string, unknown>>) => Result<GuestOptions, Failure>
   /** Keys that the configuration must contain after a successful creation. */
   readonly expected?: readonly string[]
   /** Size of the boot disk, which can only grow. */
   readonly diskBytes?: number
+  /** Key of the boot disk, if `configure` may have changed the boot order. */
+  readonly bootDisk?: string | undefined
+}
+
+export interface Finish extends SetupSteps {
+  /** True if the guest is marked as unfinished. The mark is removed after the last step. */
+  readonly isMarked?: boolean
+  /** True if other guests have the same name, so that `--if-not-exists` cannot find this one. */
+  readonly sharesName?: boolean
+  /** True if the guest needs no start before the wait. */
+  readonly isRunning?: boolean
   /** The last step, before the guest is started. */
   readonly last?: {
     readonly step: 'template'
@@ -41,7 +55,7 @@ export interface Finish {
 }
 
 export interface FinishStep {
-  readonly step: 'configure' | 'download' | 'fetch' | 'resize' | 'start' | 'template' | 'wait'
+  readonly step: 'configure' | 'download' | 'fetch' | 'finish' | 'resize' | 'start' | 'template' | 'wait'
   readonly task?: TaskReport
 }
 
@@ -50,6 +64,14 @@ export interface Finished {
   readonly steps: readonly FinishStep[]
   readonly warnings: readonly string[]
 }
+
+/** True if steps follow the creation, so that the guest must be marked as unfinished until they are done. */
+export function hasSteps({configure, diskBytes, expected = [], start}: Finish): boolean {
+  return configure !== undefined || diskBytes !== undefined || expected.length > 0 || start
+}
+
+/** Attempts of a change that is refused if the configuration was modified since it was read. */
+const MAX_ATTEMPTS = 3
 
 /** Called with the progress of the operation. */
 interface Reporter {
@@ -73,7 +95,7 @@ export class GuestFinishService extends Service {
     const leave = finish.removeOnFailure
       ? waitOptions.onCritical?.(`${guestLabel(guest)} is left on ${guest.node}. To remove it: ${removal(guest)}`)
       : undefined
-    const outcome = await this.steps(guest, finish, waitOptions, {
+    const reporter: Reporter = {
       begin: (step) => {
         at = step
         return {
@@ -83,7 +105,14 @@ export class GuestFinishService extends Service {
         }
       },
       warn: (text) => warnings.push(text),
-    })
+    }
+    let outcome = await this.steps(guest, finish, waitOptions, reporter)
+    if (outcome.isOk() && finish.isMarked === true) {
+      at = 'finish'
+      const status = outcome.value
+      outcome = (await this.removeMark(guest, reporter)).map(() => status)
+    }
+
     const failed = outcome.isErr() ? await this.settle(guest, finish, at, steps, outcome.error, waitOptions) : undefined
     leave?.()
     return failed === undefined ? outcome.map((status) => ({status, steps, warnings})) : err(failed)
@@ -95,7 +124,7 @@ export class GuestFinishService extends Service {
     waitOptions: WaitOptions,
     {begin, warn}: Reporter,
   ): Promise<Result<string, Failure>> {
-    const {configure, diskBytes, expected = [], last, start, waitFor = []} = finish
+    const {configure, diskBytes, expected = [], last, start} = finish
     const needsConfig = configure !== undefined || diskBytes !== undefined || expected.length > 0
     const read = needsConfig ? await this.guests.config(guest) : ok({})
     if (read.isErr()) return err(read.error)
@@ -108,21 +137,14 @@ export class GuestFinishService extends Service {
       )
     }
 
-    const values = configure?.(config) ?? ok<GuestOptions, Failure>({})
-    if (values.isErr()) return err(values.error)
-    if (Object.keys(values.value).length > 0) {
-      const step = begin('configure')
-      const done = await this.follow(
-        () => this.devices.change(guest, `configure ${guestLabel(guest)}`, values.value),
-        `configuration of ${guestLabel(guest)}`,
-        waitOptions,
-      )
-      if (done.isErr()) return err(done.error)
-      step.done(done.value)
+    if (configure !== undefined) {
+      const configured = await this.configure(guest, configure, config, waitOptions, begin)
+      if (configured.isErr()) return err(configured.error)
     }
 
     if (diskBytes !== undefined) {
-      const resized = await this.resize(guest, config, diskBytes, waitOptions, {begin, warn})
+      const disk = guest.type === 'lxc' ? 'rootfs' : (finish.bootDisk ?? bootDisk(config))
+      const resized = await this.resize(guest, config, disk, diskBytes, waitOptions, {begin, warn})
       if (resized.isErr()) return err(resized.error)
     }
 
@@ -133,18 +155,70 @@ export class GuestFinishService extends Service {
       step.done(done.value)
     }
 
-    return start ? this.start(guest, waitFor, waitOptions, begin) : ok('stopped')
+    if (!start) return ok(finish.isRunning === true ? 'running' : 'stopped')
+    const started = finish.isRunning === true ? ok(undefined) : await this.start(guest, waitOptions, begin)
+    return started.isErr() ? err(started.error) : this.wait(guest, finish.waitFor ?? [], waitOptions, begin)
+  }
+
+  /** Sets the options. With the digest, the server refuses to allocate disks that a lost request or another client has added. */
+  private async configure(
+    guest: FreshGuest,
+    optionsFor: NonNullable<Finish['configure']>,
+    firstConfig: Readonly<Record<string, unknown>>,
+    waitOptions: WaitOptions,
+    begin: Reporter['begin'],
+  ): Promise<Result<void, Failure>> {
+    const label = guestLabel(guest)
+    let config = firstConfig
+    for (let attempt = 1; ; attempt++) {
+      const values = optionsFor(config)
+      if (values.isErr()) return err(values.error)
+      if (Object.keys(values.value).length === 0) return ok(undefined)
+      const step = begin('configure')
+      const guard = allocatesVolume(guest.type, values.value) ? digestOf(config) : {}
+      const done = await this.follow(
+        () => this.devices.change(guest, `configure ${label}`, {...values.value, ...guard}),
+        `configuration of ${label}`,
+        waitOptions,
+      )
+      if (done.isOk()) return ok(step.done(done.value))
+      if (!('digest' in guard) || !mayBeOutdated(done.error) || attempt === MAX_ATTEMPTS) return err(done.error)
+      const read = await this.guests.config(guest)
+      if (read.isErr()) return err(done.error)
+      config = read.value
+    }
+  }
+
+  /** Marks the guest as finished. The notes are read again, because they may have changed during a long wait. */
+  private async removeMark(guest: FreshGuest, {warn}: Reporter): Promise<Result<void, Failure>> {
+    const what = `mark ${guestLabel(guest)} as finished`
+    for (let attempt = 1; ; attempt++) {
+      const removed = await this.guests.config(guest).andThen((config) => {
+        const origin = readOrigin(config['description'], guest.vmid)
+        if (origin?.unfinished === undefined) return okAsync(undefined)
+        const description = withOrigin(config['description'], guest.vmid, {createdMs: origin.createdMs})
+        return this.devices.change(guest, what, {description, ...digestOf(config)}, {inTask: false})
+      })
+      if (removed.isOk()) return ok(undefined)
+      // The guest is complete, so a role that is enough for all requested steps must not make the command fail.
+      if (removed.error.kind === 'permission') {
+        warn('the guest is complete, but stays marked as unfinished: grant VM.Audit and VM.Config.Options on it')
+        return ok(undefined)
+      }
+
+      if (!mayBeOutdated(removed.error) || attempt === MAX_ATTEMPTS) return err(removed.error)
+    }
   }
 
   private async resize(
     guest: FreshGuest,
     config: Readonly<Record<string, unknown>>,
+    disk: string | undefined,
     bytes: number,
     waitOptions: WaitOptions,
     {begin, warn}: Reporter,
   ): Promise<Result<void, Failure>> {
     const label = guestLabel(guest)
-    const disk = guest.type === 'lxc' ? 'rootfs' : bootDisk(config)
     if (disk === undefined) {
       begin('resize')
       return fail('refused', `the boot disk of ${label} is unknown`)
@@ -169,10 +243,9 @@ export class GuestFinishService extends Service {
 
   private async start(
     guest: FreshGuest,
-    waitFor: readonly WaitCondition[],
     waitOptions: WaitOptions,
     begin: Reporter['begin'],
-  ): Promise<Result<string, Failure>> {
+  ): Promise<Result<void, Failure>> {
     const step = begin('start')
     const started = await this.follow(() => this.guests.start(guest), `start of ${guestLabel(guest)}`, waitOptions)
     if (started.isErr()) {
@@ -181,7 +254,15 @@ export class GuestFinishService extends Service {
       if (!runs) return err(started.error)
     }
 
-    step.done(started.unwrapOr(undefined))
+    return ok(step.done(started.unwrapOr(undefined)))
+  }
+
+  private async wait(
+    guest: FreshGuest,
+    waitFor: readonly WaitCondition[],
+    waitOptions: WaitOptions,
+    begin: Reporter['begin'],
+  ): Promise<Result<string, Failure>> {
     // A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results").
     if (waitFor.length === 0) return this.guests.status(guest).orElse(orUnknown)
     const waiting = begin('wait')
@@ -219,10 +300,14 @@ export class GuestFinishService extends Service {
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
     if (finish.removeOnFailure) return this.undo(guest, {at, done, cause}, waitOptions)
+    const next =
+      finish.isMarked === true && finish.sharesName !== true
+        ? finishHint(guest)
+        : `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
     return {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
-      hint: [cause.hint, `Finish the remaining steps yourself, or remove it: ${removal(guest)}`]
+      hint: [cause.hint, next]
         .filter(Boolean)
         .join('. '),
       details: detailsOf(guest, {at, done, cause}),
@@ -285,6 +370,15 @@ interface BrokenCreation {
   /** The completed steps. If there are none, the guest itself may not exist. */
   readonly done: readonly string[]
   readonly cause: Failure
+}
+
+function digestOf({digest}: Readonly<Record<string, unknown>>): GuestOptions {
+  return typeof digest === 'string' ? {digest} : {}
+}
+
+/** True if the configuration has to be read again to know what is left to do. */
+function mayBeOutdated({kind}: Failure): boolean {
+  return kind === 'digest-changed' || kind === 'outcome-unknown'
 }
 
 function removal({type, vmid}: FreshGuest): string {

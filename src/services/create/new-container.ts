@@ -8,6 +8,7 @@ import {
   newContainerOptions,
 } from '../../domain/create/new-container.js'
 import {rootOnlyContainerOptions} from '../../domain/create/root-options.js'
+import {otherSource} from '../../domain/create/unfinished.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {promisedOn} from '../../domain/placement/planned-guest.js'
@@ -30,8 +31,9 @@ import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {ReachCheck} from '../placement/reach.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
+import type {SetupSteps} from './finish.js'
 import type {GuestSource} from './report.js'
-import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests} from './sources.js'
+import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests, UnfinishedGuest} from './sources.js'
 import {NewGuestService, type GuestPlace} from './submit.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Service} from '../service.js'
@@ -52,6 +54,11 @@ export class ContainerNewMaker extends Service implements GuestMaker<ContainerCr
     return (node === undefined ? ok(undefined) : checkNode(node, name, resources))
       .asyncAndThen(() => this.sources.find(source, resources, node, fetch))
       .map((found) => new PreparedContainers(request, found, this.pve))
+  }
+
+  /** The first request contains all settings, so only the start can be left. */
+  resume(_request: ContainerCreateRequest, {guest, mark}: UnfinishedGuest): Result<SetupSteps, Failure> {
+    return mark.template.length === 0 ? ok({}) : err(otherSource(guest, mark))
   }
 }
 
@@ -139,16 +146,17 @@ class PreparedContainers implements PreparedGuests {
   ): Promise<Result<MadeGuest, Failure>> {
     const fetched = await this.pve.service(ContainerSourceService).fetch(this.found, place.node, options)
     if (fetched.isErr()) return err(fetched.error)
-    const request = {type: 'lxc' as const, ...guest, ...vmidsFor(this.request), parameters}
-    const made = await this.pve.service(NewGuestService).create(request, place.node, options)
     const {removeOnFailure, source, start, waitFor} = this.request
+    const unfinished = start ? {template: [], devices: []} : undefined
+    const request = {type: 'lxc' as const, ...guest, ...vmidsFor(this.request), parameters, unfinished}
+    const made = await this.pve.service(NewGuestService).create(request, place.node, options)
     const {task: download} = fetched.value
     return made.map((submitted) => ({
       ...place,
       ...submitted,
       source: reportSource(source, volume),
       steps: download === undefined ? [] : [{step: 'fetch', task: download}],
-      finish: {start, waitFor, removeOnFailure},
+      finish: {start, waitFor, removeOnFailure, isMarked: start},
     }))
   }
 

@@ -9,6 +9,7 @@ import {
   type NewVmSource,
 } from '../../domain/create/new-vm.js'
 import {rootOnlyOptions} from '../../domain/create/root-options.js'
+import {otherSource} from '../../domain/create/unfinished.js'
 import {DEFAULT_CPU, flavourOf, type VmHardware} from '../../domain/create/vm-hardware.js'
 import {isDriverDisc, lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
@@ -47,9 +48,9 @@ import {Service} from '../service.js'
 import {NewGuestService, type GuestPlace} from './submit.js'
 import {ReachCheck} from '../placement/reach.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import type {Finish, FinishStep} from './finish.js'
+import {hasSteps, type Finish, type FinishStep, type SetupSteps} from './finish.js'
 import type {GuestSource} from './report.js'
-import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests} from './sources.js'
+import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests, UnfinishedGuest} from './sources.js'
 
 /** First release that supports volumes with the content `import`, and uploading and downloading disk images. */
 const IMPORT_SINCE = '8.4'
@@ -63,6 +64,12 @@ export class VmNewMaker extends Service implements GuestMaker<VmCreateRequest> {
     const {source} = request
     if (source.kind === 'template') return failAsync('unexpected', 'a new VM is not made from a template')
     return new ResultAsync(this.look({...request, source}, resources))
+  }
+
+  resume({layers, source}: VmCreateRequest, {guest, mark}: UnfinishedGuest): Result<SetupSteps, Failure> {
+    if (mark.template.length > 0) return err(otherSource(guest, mark))
+    const diskBytes = source.kind === 'image' ? creationOn(guest.node, layers).diskBytes : undefined
+    return ok({expected: mark.devices, ...defined({diskBytes})})
   }
 
   private async look(request: NewRequest, resources: ClusterResources): Promise<Result<PreparedGuests, Failure>> {
@@ -240,9 +247,12 @@ class PreparedNewVms implements PreparedGuests {
       if (!file.present) steps.push({step: 'download', ...(fetched.value !== undefined && {task: fetched.value})})
     }
 
-    const request = {type: 'qemu' as const, ...vm, ...vmidsFor(this.request), parameters}
+    // No steps follow without waiting, and a template that fails is removed.
+    const isMarked = hasSteps(finish) && options.detach !== true && this.request.becomesTemplate !== true
+    const unfinished = isMarked ? {template: [], devices: finish.expected ?? []} : undefined
+    const request = {type: 'qemu' as const, ...vm, ...vmidsFor(this.request), parameters, unfinished}
     const made = await this.pve.service(NewGuestService).create(request, place.node, options)
-    return made.map((submitted) => ({...place, ...submitted, source: reportSource(source, file), steps, finish}))
+    return made.map((submitted) => ({...place, ...submitted, source: reportSource(source, file), steps, finish: {...finish, isMarked}}))
   }
 
   /** The requested hardware. If Windows is installed and has no drivers, the newest ISO image with drivers on the node is added. */

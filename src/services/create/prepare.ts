@@ -1,6 +1,7 @@
 import {err, ok, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {creationOn} from '../../domain/create/defaults.js'
+import type {RequestedSettings} from '../../domain/create/differences.js'
 import {nameWarnings, numberedNames} from '../../domain/create/names.js'
 import {ownerOf} from '../../domain/device/deletion.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
@@ -36,6 +37,8 @@ export interface GuestCreation<R extends GuestCreateRequest> {
   storages(request: R): readonly string[]
   /** True if the request does not name a storage for each disk. */
   leavesStorageOpen(request: R, resources: ClusterResources): boolean
+  /** The hardware and options that an existing guest is compared with. */
+  settings(request: R): Omit<RequestedSettings, 'creation'>
   makerOf(request: R, resources: ClusterResources): GuestMaker<R>
 }
 

@@ -2,12 +2,14 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
+import type {Unfinished} from '../../domain/guest-config/origin.js'
+import type {Guest} from '../../domain/guest.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
 import type {RoomNeed} from '../../domain/placement/new-guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {GuestSource, PlacementReport} from './report.js'
 import type {NamedGuest} from './request.js'
-import type {Finish, FinishStep} from './finish.js'
+import type {Finish, FinishStep, SetupSteps} from './finish.js'
 import type {ApplyOptions} from '../operation/plan.js'
 
 /** A new guest that exists, and the remaining steps. */
@@ -51,7 +53,16 @@ export interface PreparedGuests {
   place(guest: NamedGuest, resources: ClusterResources): ResultAsync<PlacedGuest, Failure>
 }
 
+/** A guest whose creation has stopped after its first request. */
+export interface UnfinishedGuest {
+  readonly guest: Guest
+  readonly mark: Unfinished
+  readonly resources: ClusterResources
+}
+
 /** Creates guests from one kind of source. Sends only GET requests, until `PlacedGuest.make` is called. */
 export interface GuestMaker<R> {
   prepare(request: R, resources: ClusterResources): ResultAsync<PreparedGuests, Failure>
+  /** The steps that complete a guest. Fails with `conflict` if it was created from another source. */
+  resume(request: R, unfinished: UnfinishedGuest): Result<SetupSteps, Failure>
 }

@@ -1,6 +1,6 @@
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {withOrigin} from '../../domain/guest-config/origin.js'
+import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {placeGuest, type GuestRequirements} from '../../domain/placement/new-guest.js'
 import {isDiskLock, isLockTimeout, isNotStarted, isVmidTaken} from '../../repositories/failure.js'
@@ -40,6 +40,8 @@ interface NewGuestOptions {
 export interface NewGuestRequest extends NewGuestOptions {
   readonly type: GuestType
   readonly parameters: GuestOptions
+  /** Marks the guest as unfinished, because further steps follow. */
+  readonly unfinished?: Unfinished | undefined
   /** Type of the task, if it is not `qmcreate` or `vzcreate`. */
   readonly taskType?: string
   /** True if a failed task does not remove the guest. Then there is no retry, because it would create a second one. */
@@ -124,9 +126,10 @@ export class NewGuestService extends Service {
   }
 
   /** Adds the creation time to the notes. A restored guest keeps the notes of its backup. */
-  private marked(vmid: number, {parameters, taskType}: NewGuestRequest): GuestOptions {
+  private marked(vmid: number, {parameters, taskType, unfinished}: NewGuestRequest): GuestOptions {
     if (taskType !== undefined) return parameters
-    return {...parameters, description: withOrigin(parameters['description'], vmid, this.pve.serverClock.now())}
+    const origin = {createdMs: this.pve.serverClock.now(), unfinished}
+    return {...parameters, description: withOrigin(parameters['description'], vmid, origin)}
   }
 
   /**

@@ -1,7 +1,9 @@
-import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
+import {finishHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestLabel} from '../../domain/guest.js'
+import {readOrigin} from '../../domain/guest-config/origin.js'
+import {guestLabel, type Guest} from '../../domain/guest.js'
 import {cardsOf} from '../../domain/guest/address.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -24,12 +26,33 @@ export class TakenCheck extends Service {
   ): ResultAsync<void, Failure> {
     for (const index of names.keys()) {
       const taken = vmidTaken(vmid === undefined ? undefined : vmid + index, resources.guests)
-      if (taken !== undefined) return errAsync(taken)
+      if (taken !== undefined) return this.explain(taken, resources.guests)
     }
 
     // The caller decides where templates may have the same name.
     const free = allowDuplicate || becomesTemplate ? ok(undefined) : checkNewNames(names, resources.guests)
-    return free.asyncAndThen(() => new ResultAsync(this.addresses(allowDuplicate ? [] : addresses, resources)))
+    if (free.isErr()) return this.explain(free.error, resources.guests)
+    return new ResultAsync(this.addresses(allowDuplicate ? [] : addresses, resources))
+  }
+
+  /** Returns the failure for a name or VMID that is in use. If its guest is unfinished, the failure says how to finish it. */
+  explain(taken: Failure, guests: readonly Guest[]): ResultAsync<never, Failure> {
+    const vmids = [taken.details?.['vmids'] ?? taken.details?.['vmid']].flat()
+    const explained = async (): Promise<Result<never, Failure>> => {
+      for (const guest of guests.filter(({vmid}) => vmids.includes(vmid))) {
+        const config = (await this.guests.config(guest)).unwrapOr(undefined)
+        if (readOrigin(config?.['description'], guest.vmid)?.unfinished === undefined) continue
+        return err({
+          ...taken,
+          message: `${taken.message}, but the creation of ${guestLabel(guest)} has not finished`,
+          hint: finishHint(guest),
+          details: {...taken.details, reason: 'unfinished'},
+        })
+      }
+
+      return err(taken)
+    }
+    return new ResultAsync(explained())
   }
 
   /**

@@ -1,6 +1,7 @@
 import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import {creationOn} from '../../domain/create/defaults.js'
+import {vmSettings, type RequestedSettings} from '../../domain/create/differences.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {needsStorage} from '../../domain/create/new-vm.js'
 import {checkHardware} from '../../domain/create/vm-hardware.js'
@@ -27,6 +28,10 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
 
   makerOf({source}: VmCreateRequest): GuestMaker<VmCreateRequest> {
     return source.kind === 'template' ? this.fromTemplates : this.pve.service(VmNewMaker)
+  }
+
+  settings({cloudInit, hardware}: VmCreateRequest): Omit<RequestedSettings, 'creation'> {
+    return vmSettings(hardware, cloudInit)
   }
 
   checkRelease({cloudInit}: VmCreateRequest): ResultAsync<void, Failure> {

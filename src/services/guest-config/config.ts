@@ -10,7 +10,7 @@ import {
 } from '../../domain/guest-config/keys.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
-import {createdAt, withOrigin} from '../../domain/guest-config/origin.js'
+import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
 import {topicOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
@@ -46,8 +46,8 @@ export interface ConfigReading {
   readonly values: ConfigValues
   /** Digest of the configuration file, which changes with every modification. */
   readonly digest?: string
-  /** When homelab created the guest. This is stored in the notes, and must be kept if they change. */
-  readonly createdMs?: number
+  /** Homelab's mark in the notes, which must be kept if they change. */
+  readonly origin?: Origin
 }
 
 /** A value of the configuration, and its pending change. */
@@ -114,7 +114,7 @@ export class ConfigService extends Service {
         guest: at,
         values: readConfig(at.type, fields),
         ...(typeof fields.digest === 'string' && {digest: fields.digest}),
-        ...defined({createdMs: createdAt(fields['description'], at.vmid)}),
+        ...defined({origin: readOrigin(fields['description'], at.vmid)}),
       })),
     )
   }
@@ -254,10 +254,10 @@ export class ConfigService extends Service {
   }
 
   private send({inTask, reading, update}: ConfigDelta) {
-    const {createdMs, guest: read} = reading
+    const {guest: read, origin} = reading
     const {description} = update
-    const isMarked = description !== undefined && createdMs !== undefined
-    const options = isMarked ? {...update, description: withOrigin(description, read.vmid, createdMs)} : update
+    const isMarked = description !== undefined && origin !== undefined
+    const options = isMarked ? {...update, description: withOrigin(description, read.vmid, origin)} : update
     return following(this.cluster, read, (guest) =>
       this.configs.change(guest, `configure ${guestLabel(guest)}`, options, {inTask}).map((upid) => ({guest, upid})),
     )

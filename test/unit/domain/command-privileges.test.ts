@@ -21,7 +21,7 @@ describe('a typed command', () => {
   it('is found without "homelab" and "proxmox", and by its alias', () => {
     const command = 'proxmox vm create'
     for (const typed of ['vm create', 'proxmox vm create', 'homelab vm create', 'vm new'])
-      expect(parse(typed), typed).to.deep.equal({command, words: [], options: []})
+      expect(parse(typed), typed).to.deep.equal({command, args: [], words: [], options: []})
     expect(parse('top')?.command).to.equal('top')
     expect(parse('vm strat')).to.equal(undefined)
   })
@@ -29,6 +29,7 @@ describe('a typed command', () => {
   it('is its arguments and its options; what comes after -- belongs to another program', () => {
     expect(parse('vm create web --cores=2 -y --start memory=512 --start -- --cpu')).to.deep.equal({
       command: 'proxmox vm create',
+      args: ['web', '--cores=2', '-y', '--start', 'memory=512', '--start'],
       words: ['web', 'memory=512'],
       options: ['--cores', '--start', 'memory='],
     })
@@ -76,12 +77,12 @@ vm create --pool: /pool Pool.Audit, /vms VM.Clone
     const set = parseRecordedUses(
       'set cores=: /vms VM.Config.CPU\nset --revert: /vms VM.Config.Disk\nset memory=: /vms A',
     )
-    const settings = (...options: string[]) => missingSettings({command: 'set', words: [], options}, set)
+    const settings = (...options: string[]) => missingSettings({options}, set)
     expect(settings()).to.deep.equal(['cores=', 'memory='])
     expect(settings('--yes')).to.deep.equal(['cores=', 'memory='])
     expect(settings('memory=')).to.deep.equal([])
     expect(settings('--revert')).to.deep.equal([])
-    expect(missingSettings({command: 'vm create', words: [], options: []}, uses)).to.deep.equal([])
+    expect(missingSettings({options: []}, uses)).to.deep.equal([])
   })
 })
 

@@ -43,7 +43,7 @@ export function deployedContainer(pve: Pve, name: string): ResultAsync<Guest | u
     )
 }
 
-/** Plans to create the container, or to start it. */
+/** Plans to create the container, or to complete and start it. */
 export function planContainer(
   pve: Pve,
   existing: Guest | undefined,
@@ -52,21 +52,28 @@ export function planContainer(
   input: GuestCreateInput,
   options: ApplyOptions,
 ): ResultAsync<ContainerPlan, Failure> {
-  if (existing !== undefined)
-    return pve
-      .service(ExistingGuests)
-      .plan('lxc', {name, start: true, waitFor: WAIT_FOR}, options)
-      .map((plan) => ({
-        text: plan === undefined ? '' : previewText(plan.preview),
-        apply: (apply) => plan?.apply(apply).map((guest) => createdText(guest)) ?? okAsync(''),
-      }))
   const usual = {memory: GIB, 'on-boot': true, start: true, tag: [TAG], download: true, 'wait-for': [...WAIT_FOR]}
-  return readContainerCreate({name, template}, {...usual, ...flags}, context, input)
-    .andThen(({orders}) => pve.service(ContainerCreateService).plan(orders))
-    .map(([plan]) => ({
-      text: previewText(plan!.preview),
-      apply: (apply) => plan!.apply(apply).map((guest) => createdText(guest)),
-    }))
+  const creations = pve.service(ContainerCreateService)
+  return readContainerCreate({name, template}, {...usual, ...flags}, context, input).andThen(
+    ({orders}): ResultAsync<ContainerPlan, Failure> => {
+      if (existing === undefined) {
+        return creations.plan(orders).map(([plan]) => ({
+          text: previewText(plan!.preview),
+          apply: (apply) => plan!.apply(apply).map((guest) => createdText(guest)),
+        }))
+      }
+
+      // The settings are only defaults for the first deployment, so they are not compared.
+      const expected = {...creations.expected(orders[0]!.request), settings: undefined}
+      return pve
+        .service(ExistingGuests)
+        .plan('lxc', expected, options)
+        .map((plan) => ({
+          text: plan === undefined ? '' : previewText(plan.preview),
+          apply: (apply) => plan?.apply(apply).map((guest) => createdText(guest)) ?? okAsync(''),
+        }))
+    },
+  )
 }
 
 /** Finds the program for the container, which has to run on Linux without Node: this one, if it is such a file. */

@@ -1,0 +1,126 @@
+import {okAsync, ResultAsync} from 'neverthrow'
+import type {ZodMiniType} from 'zod/mini'
+import type {ContextSettings, MachineClass} from '../../config/configuration.js'
+import type {AppEnvironment} from '../../config/locations.js'
+import type {NewGuestSettings} from '../../domain/access/command-line.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
+import type {GuestType} from '../../domain/guest.js'
+import type {Runtime} from '../process/runtime.js'
+import {keyOption} from './access-flags.js'
+import {containerFlags, containerOptions, containerSpec} from './container-options.js'
+import {readGuestSpecs} from './description-file.js'
+import {creationFlags} from './guest-options.js'
+import {keyOf} from './options.js'
+import {machineClassNamed} from './read.js'
+import {cloudInitKeys, vmFlags, vmOptions, vmSpec} from './vm-options.js'
+
+/** Where the settings of a new guest come from, besides the command line. */
+export interface SettingSources {
+  readonly context: Pick<ContextSettings, 'defaults' | 'login' | 'nodes'>
+  readonly environment: AppEnvironment
+  readonly runtime: Runtime
+}
+
+type Fields = Readonly<Record<string, unknown>>
+type Setting = NewGuestSettings[number]
+
+interface Grammar {
+  readonly flags: Readonly<Record<string, {readonly type: string; readonly aliases?: readonly string[]; readonly allowNo?: boolean}>>
+  readonly options: Readonly<Record<string, object>>
+  readonly schema: ZodMiniType<Fields>
+}
+
+const GRAMMARS: Readonly<Record<GuestType, Grammar>> = {
+  qemu: {flags: vmFlags, options: {...vmOptions, ...cloudInitKeys}, schema: vmSpec},
+  lxc: {flags: containerFlags, options: {...containerOptions, ...keyOption}, schema: containerSpec},
+}
+const SOURCES = new Set(['template', 'iso', 'image', 'empty', 'oci'])
+
+/**
+ * Collects the settings of each guest that a create command would make: from its flags, its file, the machine class and the
+ * defaults. Unlike the command itself, this accepts a missing name and flags without values, and reads no keys or passwords.
+ * @returns the failure of a file or machine class that cannot be read
+ */
+export function settingsOfLine(
+  type: GuestType,
+  args: readonly string[],
+  {context, environment, runtime}: SettingSources,
+): ResultAsync<NewGuestSettings[], Failure> {
+  const grammar = GRAMMARS[type]
+  const typed = parseArguments(args, grammar)
+  const file = valueOf(typed, 'file')
+  if (file === '') return failAsync('usage', 'missing file name after -f', {hint: 'The privileges depend on the file'})
+  const specs: ResultAsync<readonly Fields[], Failure> =
+    file === undefined ? okAsync([{}]) : readGuestSpecs(file, grammar.schema, runtime).map(({values}) => values)
+  const isAboutGuest = ([flag]: Setting): boolean => flag === 'wait-for' || !Object.hasOwn(creationFlags, flag)
+  const defaults = [context.defaults, ...Object.values(context.nodes)].flatMap((layer) => settingsOfLayer(layer))
+  return specs.andThen((all) =>
+    ResultAsync.combine(
+      all.map((spec) => {
+        const own = merge(typed.filter(isAboutGuest), settingsOfFile(spec, grammar))
+        const name = valueOf(own, 'class') ?? ''
+        const machineClass: ResultAsync<MachineClass, Failure> =
+          name === '' ? okAsync({}) : machineClassNamed(environment, name)
+        const others = own.filter(([flag]) => flag !== 'class')
+        return machineClass.map((layer) => [...merge(others, settingsOfLayer(layer)), ...defaults])
+      }),
+    ),
+  )
+}
+
+/** A source replaces that of the lower layer. Other settings add up, because only their names matter for most privileges. */
+function merge(upper: readonly Setting[], lower: readonly Setting[]): Setting[] {
+  const hasSource = upper.some(([flag]) => SOURCES.has(flag))
+  return [...upper, ...lower.filter(([flag]) => !hasSource || !SOURCES.has(flag))]
+}
+
+function valueOf(settings: readonly Setting[], name: string): string | undefined {
+  return settings.find(([flag]) => flag === name)?.[1]
+}
+
+function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
+  const settings: Setting[] = []
+  const positional: string[] = []
+  const words = args.flatMap((word) => /^(--[\w-]+(?==)|-f)=?(.+)$/s.exec(word)?.slice(1) ?? [word])
+  for (let index = 0; index < words.length; index++) {
+    const word = words[index] ?? ''
+    if (!word.startsWith('-')) {
+      positional.push(word)
+      continue
+    }
+
+    const typed = word === '-f' ? 'file' : word.replace(/^--(?:no-)?/, '')
+    const found = Object.entries(flags).find(([name, {aliases = []}]) => name === typed || aliases.includes(typed))
+    // Global flags need no privileges. Those that take a value are followed by it.
+    const takesValue = found === undefined ? /^(?:-[co]|context|output|jq)$/.test(typed) : found[1].type === 'option'
+    const next = words[index + 1] ?? '--'
+    const value = takesValue && !word.startsWith('--no-') && !/^-./.test(next) ? (words[++index] ?? '') : ''
+    if (found === undefined) continue
+    const [key = '', ...rest] = value.split('=')
+    settings.push(found[0] === 'set' ? [key, rest.join('=')] : [found[0], value])
+  }
+
+  const [, template] = positional
+  return template === undefined ? settings : [['template', template], ...settings]
+}
+
+function settingsOfFile({cloudInit, options, template, ...fields}: Fields, grammar: Grammar): Setting[] {
+  const values: Fields = {...fields, ...(cloudInit as Fields | undefined)}
+  const entries = Object.entries(grammar.options).flatMap(([flag, option]) => {
+    const value = values[keyOf(flag, option)]
+    // `start: false` asks for nothing, but `onBoot: false` changes the value of the template.
+    const isOff = value === false && grammar.flags[flag]?.allowNo !== true
+    return isOff ? [] : [[flag, value] as const]
+  })
+  return toSettings([['template', template], ...entries, ...Object.entries((options as Fields | undefined) ?? {})])
+}
+
+function settingsOfLayer({bridge, cores, diskBytes, image, memoryBytes, node, tags, template}: MachineClass): Setting[] {
+  return toSettings(
+    Object.entries({bridge, cores, image, node, template, 'disk-size': diskBytes, memory: memoryBytes, tag: tags}),
+  )
+}
+
+function toSettings(entries: readonly (readonly [string, unknown])[]): Setting[] {
+  return entries.flatMap(([flag, value]) => [value ?? []].flat().map((item): Setting => [flag, String(item)]))
+}

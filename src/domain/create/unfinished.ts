@@ -1,0 +1,69 @@
+import type {Result} from 'neverthrow'
+import {defined} from '../defined.js'
+import {bootDisk} from '../device/disks.js'
+import {failure, type Failure} from '../failure.js'
+import {isDiskKey} from '../guest-config/keys.js'
+import type {GuestOptions} from '../guest-config/options.js'
+import type {Unfinished} from '../guest-config/origin.js'
+import {guestLabel, topicOf, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+/** A volume that Proxmox VE still has to allocate: `local-lvm:32`, `local-lvm:cloudinit`. */
+const NEW_VOLUME = /^(?:file=|volume=)?[^:,]+:(?:\d+(?:\.\d+)?|cloudinit)(?:,|$)/
+
+/** The mark of a new clone of this template. */
+export function unfinishedClone(template: Guest, config: Config): Unfinished {
+  return {
+    template: [String(template.vmid), ...(template.name === undefined ? [] : [template.name])],
+    devices: Object.keys(config)
+      .filter((key) => isDevice(template.type, key))
+      .toSorted(),
+    ...defined({bootDisk: template.type === 'qemu' ? bootDisk(config) : undefined}),
+  }
+}
+
+/**
+ * The options that a clone still needs. Disks and NICs are added to the free slots, so they are calculated from the devices that
+ * the clone inherited. Then those that an earlier attempt has added are left out, and no device is added twice.
+ * @param optionsFor calculates all options for an unchanged clone; its failure is returned
+ */
+export function remainingOptions(
+  type: GuestType,
+  mark: Unfinished,
+  config: Config,
+  optionsFor: (inherited: Config) => Result<GuestOptions, Failure>,
+): Result<GuestOptions, Failure> {
+  const isAdded = (key: string): boolean => key in config && isDevice(type, key) && !mark.devices.includes(key)
+  const inherited = Object.fromEntries(Object.entries(config).filter(([key]) => !isAdded(key)))
+  if (mark.bootDisk !== undefined) inherited['boot'] = `order=${mark.bootDisk}`
+  // A container keeps a mount point that could not be allocated as a pending change.
+  const isDone = (key: string): boolean => isAdded(key) && !NEW_VOLUME.test(String(config[key]))
+  return optionsFor(inherited).map((options) =>
+    Object.fromEntries(Object.entries(options).filter(([key]) => !isDone(key))),
+  )
+}
+
+/** True if the options allocate a volume, so that sending them twice would leave an unused disk. */
+export function allocatesVolume(type: GuestType, options: GuestOptions): boolean {
+  return Object.entries(options).some(([key, value]) => isDiskKey(type, key) && NEW_VOLUME.test(String(value)))
+}
+
+/** Tells the user how to finish or remove an unfinished guest. */
+export function finishHint(guest: GuestOnNode): string {
+  const command = `homelab proxmox ${topicOf(guest.type)}`
+  return `To finish it, run the "${command} create" command again with --if-not-exists. To remove it: ${command} delete ${guest.vmid} --yes`
+}
+
+/** The `conflict` failure for a request that cannot finish a guest, because that was created from another source. */
+export function otherSource(guest: GuestOnNode, {template}: Unfinished): Failure {
+  const source = template.length === 0 ? 'is not a clone' : `was cloned from ${template.at(-1)}`
+  return failure('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node} from this source: it ${source}`, {
+    hint: `Use its original source, or remove it and try again: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`,
+    details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
+  })
+}
+
+function isDevice(type: GuestType, key: string): boolean {
+  return isDiskKey(type, key) || /^net\d+$/.test(key)
+}

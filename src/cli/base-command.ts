@@ -254,7 +254,13 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const {environment, runtime} = this
     const context = await this.settings()
     const typed = [...this.commandWords, ...this.argv]
-    return explainRefusal(failed, await this.pve(), {context, environment, runtime, typed, commands: this.config.commands})
+    return explainRefusal(failed, await this.pve(), {
+      context,
+      environment,
+      runtime,
+      typed,
+      commands: this.config.commands,
+    })
   }
 
   /** Adds a function that is called when the command ends. The last one added is called first. */

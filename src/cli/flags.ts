@@ -141,7 +141,8 @@ export const duplicateFlag = {
 /** Flag of commands that create a guest. */
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
-    description: 'Keep an existing guest with this name: complete it if it is unfinished, start it with --start (exit 0).',
+    description:
+      'Keep an existing guest with this name: complete it if it is unfinished, start it with --start (exit 0).',
     exclusive: ['allow-duplicate', 'print-native'],
   }),
 }

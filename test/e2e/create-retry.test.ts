@@ -26,7 +26,13 @@ describe('retrying a creation with --if-not-exists', () => {
     const {store} = lab.cluster.simulator.world
     const guests = [...store.of('guests').values()]
       .toSorted((a, b) => a.vmid - b.vmid)
-      .map(({config, node, pending, run: running, vmid}) => ({vmid, node, config, pending, isRunning: Boolean(running)}))
+      .map(({config, node, pending, run: running, vmid}) => ({
+        vmid,
+        node,
+        config,
+        pending,
+        isRunning: Boolean(running),
+      }))
     const volumes = [...store.of('volumes').values()].map(({volid}) => volid).toSorted()
     const pools = [...store.of('pools').values()]
     const text = JSON.stringify({guests, volumes, pools})
@@ -57,7 +63,9 @@ describe('retrying a creation with --if-not-exists', () => {
       expect(JSON.stringify(expected)).not.to.contain('unfinished')
       cluster.requests.length = 0
       const repeated = await run(line)
-      expect(repeated.stdout).to.contain('"changed"').and.not.to.match(/"changed": ?true|differences/)
+      expect(repeated.stdout)
+        .to.contain('"changed"')
+        .and.not.to.match(/"changed": ?true|differences/)
       expect(cluster.requests.filter(isWrite)).to.deep.equal([])
 
       for (const [index, {method, path}] of writes.entries()) {

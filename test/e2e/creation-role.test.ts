@@ -30,7 +30,11 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       return {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json().value}
     }
 
-    for (const command of [...CREATIONS, 'vm create -f cores.yaml', 'vm create --file=cores.yaml web --empty --storage nas']) {
+    for (const command of [
+      ...CREATIONS,
+      'vm create -f cores.yaml',
+      'vm create --file=cores.yaml web --empty --storage nas',
+    ]) {
       it(`is enough to run "${command}" and to run it again`, async () => {
         const env = await tokenFor(command)
         expect((await lab.run(`auth check "${command}"`, {env})).exitCode).to.equal(0)
@@ -61,7 +65,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     it('covers every recorded use of vm create and lxc create', () => {
       for (const {command, grants, options} of parseRecordedUses(RECORDED_PRIVILEGES[pveVersion])) {
         if (!/^proxmox (?:vm|lxc) create$/.test(command)) continue
-        const settings: (readonly [string, string])[] = options.map((option) => [option.replaceAll(/^--(?:no-)?|=$/g, ''), ''] as const)
+        const settings: (readonly [string, string])[] = options.map(
+          (option) => [option.replaceAll(/^--(?:no-)?|=$/g, ''), ''] as const,
+        )
         // This use was recorded with a default for memory in the configuration.
         if (options.join() === '--cores') settings.push(['memory', ''])
         const derived = creationGrants(command.includes(' vm ') ? 'qemu' : 'lxc', settings, pveVersion)

@@ -51,7 +51,9 @@ export interface CreationLab {
 
 export async function startCreationLab(pveVersion: '8.4' | '9.2'): Promise<CreationLab> {
   const cluster = await startCluster({pveVersion})
-  const web = http.createServer((_request, response) => response.setHeader('content-length', 5000).end('x'.repeat(5000)))
+  const web = http.createServer((_request, response) =>
+    response.setHeader('content-length', 5000).end('x'.repeat(5000)),
+  )
   await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve))
   const image = `http://127.0.0.1:${(web.address() as AddressInfo).port}/debian-12.qcow2`
   const cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-guests-'))

@@ -9,12 +9,11 @@ import {granteeOf} from './grantee.js'
 export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> {
   /** Parses a command, and reads the file and the configuration that its privileges depend on. */
   protected async commandLine(typed: string): Promise<CommandLine> {
-    const line = (
+    const line =
       parseCommandLine(splitCommand(typed) ?? [], this.config.commands) ??
       this.fail('usage', `unknown command "${typed}"`, {
         hint: `put each command in quotes, e.g. ${this.config.bin} auth role "vm create" "backup run"`,
       })
-    )
     const {environment, runtime} = this
     return this.unwrap(withNewGuests(line, {context: await this.settings(), environment, runtime}))
   }

@@ -71,7 +71,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const guests = await this.use(ExistingGuests)
     const orExisting = (plan: GuestCreatePlan, {request}: GuestBatch<R>) => ({
       ...plan,
-      apply: (options: ApplyOptions) => guests.or(plan.apply(options), this.guestType, service.expected(request), options),
+      apply: (options: ApplyOptions) =>
+        guests.or(plan.apply(options), this.guestType, service.expected(request), options),
     })
     const plans: Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>[] = [
       ...existing,

@@ -25,7 +25,9 @@ type Fields = Readonly<Record<string, unknown>>
 type Setting = NewGuestSettings[number]
 
 interface Grammar {
-  readonly flags: Readonly<Record<string, {readonly type: string; readonly aliases?: readonly string[]; readonly allowNo?: boolean}>>
+  readonly flags: Readonly<
+    Record<string, {readonly type: string; readonly aliases?: readonly string[]; readonly allowNo?: boolean}>
+  >
   readonly options: Readonly<Record<string, object>>
   readonly schema: ZodMiniType<Fields>
 }
@@ -115,7 +117,16 @@ function settingsOfFile({cloudInit, options, template, ...fields}: Fields, gramm
   return toSettings([['template', template], ...entries, ...Object.entries((options as Fields | undefined) ?? {})])
 }
 
-function settingsOfLayer({bridge, cores, diskBytes, image, memoryBytes, node, tags, template}: MachineClass): Setting[] {
+function settingsOfLayer({
+  bridge,
+  cores,
+  diskBytes,
+  image,
+  memoryBytes,
+  node,
+  tags,
+  template,
+}: MachineClass): Setting[] {
   return toSettings(
     Object.entries({bridge, cores, image, node, template, 'disk-size': diskBytes, memory: memoryBytes, tag: tags}),
   )

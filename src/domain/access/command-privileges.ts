@@ -60,7 +60,10 @@ export function inRelease(grants: readonly string[], release: string): readonly 
 }
 
 /** The settings to choose from (`memory=`, `cores=`) if the privileges depend on them and none is given. */
-export function missingSettings({options}: Pick<CommandLine, 'options'>, uses: readonly RecordedUse[]): readonly string[] {
+export function missingSettings(
+  {options}: Pick<CommandLine, 'options'>,
+  uses: readonly RecordedUse[],
+): readonly string[] {
   const isClear = uses.some((use) => use.options.length === 0 || use.options.some((one) => options.includes(one)))
   const settings = new Set(uses.flatMap((use) => use.options.filter((option) => option.endsWith('='))))
   return isClear || settings.size < 2 ? [] : [...settings]

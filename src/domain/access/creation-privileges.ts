@@ -5,7 +5,8 @@ import {inRelease} from './command-privileges.js'
 /** A pattern for flags and API options, and the privileges on `/vms` that they need. */
 type Rule = readonly [names: RegExp, privileges: readonly string[]]
 
-const CLOUD_INIT = /^(?:user|ip6?|gateway6?|dns|search|upgrade|ssh-key.*|password-stdin|ci[a-z]+|ipconfig\d+|nameserver|searchdomain|sshkeys)$/
+const CLOUD_INIT =
+  /^(?:user|ip6?|gateway6?|dns|search|upgrade|ssh-key.*|password-stdin|ci[a-z]+|ipconfig\d+|nameserver|searchdomain|sshkeys)$/
 
 const RULES: Readonly<Record<GuestType, readonly Rule[]>> = {
   qemu: [
@@ -48,9 +49,7 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
   const has = (name: RegExp, value = /(?:)/): boolean =>
     settings.some(([flag, text]) => name.test(flag) && (text === '' || value.test(text)))
   const isNew =
-    type === 'qemu'
-      ? has(/^(?:iso|image|empty)$/)
-      : has(/^(?:oci|rootfs|privileged)$/) || has(/^template$/, /:/)
+    type === 'qemu' ? has(/^(?:iso|image|empty)$/) : has(/^(?:oci|rootfs|privileged)$/) || has(/^template$/, /:/)
   // The name of a container's template can mean a file or a guest.
   const mayBeNew = isNew || (type === 'lxc' && !has(/^linked$/))
   const onGuests = [

@@ -121,7 +121,9 @@ export class ExistingGuests extends Service {
         const finish: Finish = {
           ...setup,
           configure: (config) =>
-            (setup.configure?.(config) ?? ok<GuestOptions, Failure>({})).map((all) => changedOptions(guest, all, config)),
+            (setup.configure?.(config) ?? ok<GuestOptions, Failure>({})).map((all) =>
+              changedOptions(guest, all, config),
+            ),
           start,
           waitFor,
           isMarked: true,
@@ -163,7 +165,13 @@ export class ExistingGuests extends Service {
     }
 
     for (const warning of warnings) options.onWarning?.(warning)
-    return ok({...changeOf(guest, status, true), resumed: true, steps, ...compared, ...(warnings.length > 0 && {warnings})})
+    return ok({
+      ...changeOf(guest, status, true),
+      resumed: true,
+      steps,
+      ...compared,
+      ...(warnings.length > 0 && {warnings}),
+    })
   }
 
   private async find(type: GuestType, name: string, options: WaitOptions): Promise<Result<Guest | undefined, Failure>> {
@@ -199,7 +207,10 @@ export class ExistingGuests extends Service {
     // A clone task has the VMID of its source.
     return tasks
       .unwrapOr([])
-      .some(({id, state, type}) => state === 'running' && (type === clone || (type === create && id === String(guest.vmid))))
+      .some(
+        ({id, state, type}) =>
+          state === 'running' && (type === clone || (type === create && id === String(guest.vmid))),
+      )
   }
 
   /** Status of the guest. Fails if it is still locked by its creation. */

@@ -307,9 +307,7 @@ export class GuestFinishService extends Service {
     return {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
-      hint: [cause.hint, next]
-        .filter(Boolean)
-        .join('. '),
+      hint: [cause.hint, next].filter(Boolean).join('. '),
       details: detailsOf(guest, {at, done, cause}),
     }
   }

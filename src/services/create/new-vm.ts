@@ -252,7 +252,13 @@ class PreparedNewVms implements PreparedGuests {
     const unfinished = isMarked ? {template: [], devices: finish.expected ?? []} : undefined
     const request = {type: 'qemu' as const, ...vm, ...vmidsFor(this.request), parameters, unfinished}
     const made = await this.pve.service(NewGuestService).create(request, place.node, options)
-    return made.map((submitted) => ({...place, ...submitted, source: reportSource(source, file), steps, finish: {...finish, isMarked}}))
+    return made.map((submitted) => ({
+      ...place,
+      ...submitted,
+      source: reportSource(source, file),
+      steps,
+      finish: {...finish, isMarked},
+    }))
   }
 
   /** The requested hardware. If Windows is installed and has no drivers, the newest ISO image with drivers on the node is added. */

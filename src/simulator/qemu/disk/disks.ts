@@ -77,8 +77,7 @@ async function createDisk(
   const disk = newDisk(drive)
   if (drive.file === '' || drive.file === 'none' || drive.file === 'cdrom') return withProperties(drive, {size: null})
   if (/(?:^|:)cloudinit$/.test(drive.file)) {
-    const made = await createCloudInit(world, request, key, drive, progress)
-    volumes.push(made.volume)
+    const made = await createCloudInit(world, request, key, drive, volumes, progress)
     progress.log(`${key}: successfully created disk '${printDrive(made.drive)}'`)
     return made.drive
   }
@@ -90,9 +89,9 @@ async function createDisk(
     const plain = withProperties(drive, {format: null, 'import-from': null})
     const volume =
       source === undefined
-        ? await createImage(world, request, key, drive, storage, bytes, progress)
+        ? await createImage(world, request, key, drive, storage, bytes, volumes, progress)
         : await importImage(world, request, key, drive, storage, source, progress)
-    volumes.push(volume)
+    if (source !== undefined) volumes.push(volume)
     const created = withProperties(plain, {size: formatDiskSize(volume.size)}, volume.volid)
     progress.log(`${key}: successfully created disk '${printDrive(created)}'`)
     return created
@@ -117,6 +116,7 @@ async function createCloudInit(
   request: DiskRequest,
   key: string,
   drive: Drive,
+  volumes: VolumeRecord[],
   progress: Progress,
 ): Promise<{drive: Drive; volume: VolumeRecord}> {
   const at = drive.file.indexOf(':')
@@ -139,6 +139,7 @@ async function createCloudInit(
     content: 'images',
     suffix: 'cloudinit',
   })
+  volumes.push(volume)
   for (const line of createdLogLines(world, volume)) progress.log(line)
   await progress.sleep(ALLOCATE_SECONDS)
   return {drive: withProperties(drive, {format: null, media: 'cdrom'}, volume.volid), volume}
@@ -151,6 +152,7 @@ async function createImage(
   drive: Drive,
   storageId: string,
   bytes: number,
+  volumes: VolumeRecord[],
   progress: Progress,
 ): Promise<VolumeRecord> {
   const storage = storageOnNode(world, storageId, request.node)
@@ -166,6 +168,8 @@ async function createImage(
     format: key === 'tpmstate0' ? 'raw' : imageFormat(world, storageId, drive),
     content: 'images',
   })
+  // Listed at once, so that the volume is freed if the task fails while it is allocated.
+  volumes.push(volume)
   for (const line of createdLogLines(world, volume)) progress.log(line)
   await progress.sleep(ALLOCATE_SECONDS)
   if (key === 'efidisk0') await copyData({total: sizeBytes, data: 0}, progress)

@@ -51,8 +51,8 @@ export function allocatesVolume(type: GuestType, options: GuestOptions): boolean
 
 /** Tells the user how to finish or remove an unfinished guest. */
 export function finishHint(guest: GuestOnNode): string {
-  const command = `homelab proxmox ${topicOf(guest.type)}`
-  return `To finish it, run the "${command} create" command again with --if-not-exists. To remove it: ${command} delete ${guest.vmid} --yes`
+  const removal = `homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`
+  return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
 /** The `conflict` failure for a request that cannot finish a guest, because that was created from another source. */

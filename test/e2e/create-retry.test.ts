@@ -117,6 +117,14 @@ describe('retrying a creation with --if-not-exists', () => {
     })
   }
 
+  it('waits for the task of a killed command that is still creating the guest', async () => {
+    await lab.cluster.simulator.faults.add({kind: 'task-hang', type: 'vzclone'})
+    await run('lxc clone playground web --no-wait')
+    const {exitCode, json} = await run('lxc clone playground web --if-not-exists --timeout 1s')
+    expect(exitCode).to.equal(124)
+    expect(json().error.message).to.contain('being created')
+  })
+
   it('reports a completed guest as resumed, and changes nothing with --dry-run', async () => {
     await leaveUnfinished('vm create -f cores.yaml')
     const before = endState()

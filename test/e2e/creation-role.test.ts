@@ -1,4 +1,7 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
 
 import {parseRecordedUses} from '../../src/domain/access/command-privileges.js'
 import {creationGrants} from '../../src/domain/access/creation-privileges.js'
@@ -52,9 +55,18 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(checked.exitCode).to.equal(10)
       expect(checked.json().privileges).to.deep.include({privilege: 'VM.Config.CPU', path: '/vms', granted: false})
       const forbidden = {status: 403, reason: 'Permission check failed', body: ''}
-      lab.cluster.meddle = ({path}) => (path.endsWith('/clone') ? {answer: forbidden} : undefined)
+      lab.cluster.meddle = (request) => (request.path.endsWith('/clone') ? {answer: forbidden} : undefined)
       const {hint} = (await lab.run('proxmox vm create -f cores.yaml', {env})).json().error
       expect(hint).to.contain('VM.Config.CPU').and.to.contain("auth role 'proxmox vm create -f cores.yaml")
+    })
+
+    it('includes the privileges for the machine class and the defaults', async () => {
+      const configDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-config-'))
+      const config = 'defaults: {memory: 1GiB}\nmachineClasses: {worker: {template: ubuntu-22.04, cores: 4}}\n'
+      fs.writeFileSync(path.join(configDir, 'config.yaml'), config)
+      const {stdout} = await lab.run('auth role "vm create --class worker"', {configDir})
+      fs.rmSync(configDir, {recursive: true})
+      expect(stdout).to.contain('VM.Config.CPU').and.to.contain('VM.Config.Memory')
     })
 
     it('is not printed if the file or the machine class is missing', async () => {

@@ -181,7 +181,7 @@ export class ExistingGuests extends Service {
         const current = await this.cluster.current({type})
         if (current.isErr()) return err(current.error)
         const guests = current.value.guests.filter((guest) => guest.type === type && !guest.template)
-        const [guest, ...others] = guests.filter((one) => one.name === name)
+        const [guest, ...others] = guests.filter((candidate) => candidate.name === name)
         if (others.length > 0 && guest !== undefined) return err(ambiguousGuest(name, [guest, ...others], type))
         if (!(await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest)))) return ok(guest)
         options.onStep?.({text: `waiting for ${what}`})

@@ -61,7 +61,7 @@ export async function startCreationLab(pveVersion: '8.4' | '9.2'): Promise<Creat
   await cluster.run(['proxmox', 'lxc', 'template', 'playground', '--yes'])
   return {
     cluster,
-    run: (line, options) => cluster.run([...splitCommand(line)!, '--json'], {cwd, ...options}),
+    run: async (line, options) => cluster.run([...splitCommand(line)!, '--json'], {cwd, ...options}),
     reset: keepState(cluster),
     async stop() {
       await cluster.stop()

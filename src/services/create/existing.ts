@@ -16,6 +16,7 @@ import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
+import {whereNow} from '../lookup/follow-guest.js'
 import {changeOf} from '../lookup/guests.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {patience, type WaitOptions} from '../operation/wait-options.js'
@@ -61,13 +62,17 @@ export class ExistingGuests extends Service {
   plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
     return new ResultAsync(this.find(type, expected.name, options)).andThen((listed) => {
       if (listed === undefined) return okAsync(undefined)
-      return this.checkUnlocked(listed).andThen((status) => {
-        const guest = {...listed, status}
-        return this.guests.config(guest).andThen((config) => {
-          const mark = readOrigin(config['description'], guest.vmid)?.unfinished
-          return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected)
-        })
-      })
+      // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
+      const mayBeOutdated =
+        listed.lock !== undefined || listed.pool !== (expected.settings?.creation.pool ?? listed.pool)
+      return (mayBeOutdated ? whereNow(this.cluster, listed) : okAsync<Guest, Failure>(listed))
+        .andThen((found) => this.checkUnlocked(found).map((status) => ({...found, status})))
+        .andThen((guest) =>
+          this.guests.config(guest).andThen((config) => {
+            const mark = readOrigin(config['description'], guest.vmid)?.unfinished
+            return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected)
+          }),
+        )
     })
   }
 

@@ -28,6 +28,7 @@ import type {Connection} from '../proxmox/connection.js'
 import type {Typed} from './ask-missing.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
+import {allowsRealHosts} from '../domain/shell/simulation.js'
 
 type Values = Record<string, unknown>
 
@@ -166,7 +167,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   protected pveOf(connection: Connection): Pve {
-    return new Pve(connection, timingOf(this.runtime), outside)
+    return new Pve(connection, timingOf(this.runtime), {...outside, allowsRealHosts: allowsRealHosts(this.runtime.env)})
   }
 
   async use<S>(service: new (pve: Pve) => S): Promise<S> {

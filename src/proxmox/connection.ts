@@ -36,6 +36,8 @@ export interface Connection {
   readonly endpoints: {readonly current: EndpointInfo | undefined; list(): readonly EndpointInfo[]}
   /** The server's clock, in ms since 1970. Ages and dates of server data are calculated with this time. */
   serverTime(): number
+  /** True if the server is `homelab simulator`. This is known after the first request, and so before any address of the cluster. */
+  isSimulator(): boolean
   /** Learns the addresses and fingerprints of all nodes with two requests. */
   learnEndpoints(): ResultAsync<readonly EndpointInfo[], RequestError>
   /** Aborts all requests and closes all connections. */
@@ -70,6 +72,7 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
       ResultAsync.fromPromise(join(address, options), (error) => asRequestError(error, 'get')),
     endpoints: engine.endpoints,
     serverTime: () => engine.serverTime(),
+    isSimulator: () => engine.isSimulator(),
     learnEndpoints: () =>
       request('get', '/cluster/status')
         .andThen(() => request('get', '/nodes'))

@@ -194,6 +194,10 @@ export class Engine {
     return this.#deps.clock.now() + this.#serverAheadMs
   }
 
+  isSimulator(): boolean {
+    return [...this.#https.values()].some((http) => http.isSimulator)
+  }
+
   /** Closes all connections at once, so that the process can exit. */
   close(): void {
     this.#closed = true

@@ -4,7 +4,7 @@ import type {TLSSocket} from 'node:tls'
 
 import {afterWaiting} from '../domain/time/time-limit.js'
 import type {Problem} from './request-error.js'
-import {addressOf, DialError, dial, fingerprintOf, type EndpointTrust} from './tls.js'
+import {addressOf, DialError, dial, fingerprintOf, isSimulator, type EndpointTrust} from './tls.js'
 
 export interface HttpRequest {
   readonly method: 'DELETE' | 'GET' | 'POST' | 'PUT'
@@ -56,6 +56,8 @@ export class HttpEndpoint {
   #active = 0
   #closed = false
   #fingerprint: string | undefined
+  /** True once the endpoint has presented the certificate of a simulator. */
+  isSimulator = false
 
   constructor(endpoint: string, trust: () => EndpointTrust, limits: HttpLimits) {
     this.#endpoint = endpoint
@@ -71,6 +73,7 @@ export class HttpEndpoint {
         const socket = dial(endpoint, expected, limits.connectTimeoutMs, (error, ready) => {
           this.#dialing.delete(socket)
           if (ready && expected.kind === 'any-of') this.#fingerprint = fingerprintOf(ready)
+          if (ready && isSimulator(ready)) this.isSimulator = true
           if (error) callback(error)
           else callback(null, ready)
         })

@@ -1,5 +1,6 @@
 import tls from 'node:tls'
 
+import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulation.js'
 import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
 
@@ -129,6 +130,11 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
  */
 export function fingerprintOf(socket: tls.TLSSocket): string | undefined {
   return socket.getPeerCertificate().fingerprint256
+}
+
+/** True if the server is a node of `homelab simulator`. */
+export function isSimulator(socket: tls.TLSSocket): boolean {
+  return socket.getPeerCertificate().subject?.O === SIMULATOR_ORGANIZATION
 }
 
 function checkPin(socket: tls.TLSSocket, trust: EndpointTrust): DialError | undefined {

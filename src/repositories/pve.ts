@@ -12,7 +12,10 @@ export interface Timing extends Clock {
 
 /** Access to networks outside the cluster. Passed in, because services do no I/O themselves. */
 export interface Outside {
+  /** Only for `ProbeService`, which keeps the guests of a simulator off the network. */
   readonly probe: NetworkProbe
+  /** True if SSH and probes are real even for a simulator. */
+  readonly allowsRealHosts?: boolean
   /** Reads a small text from the web. */
   fetchText(url: string, signal?: AbortSignal): PromiseLike<Result<string, Failure>>
 }
@@ -28,6 +31,11 @@ export class Pve {
     readonly clock: Timing,
     readonly outside: Outside,
   ) {}
+
+  /** True if the simulator has to answer for nodes and guests: no ssh may be started, and none of their addresses be contacted. */
+  get simulatesHosts(): boolean {
+    return this.outside.allowsRealHosts !== true && this.connection.isSimulator()
+  }
 
   repository<R>(type: new (connection: Connection) => R): R {
     return this.#once(type, () => new type(this.connection))

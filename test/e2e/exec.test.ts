@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Json} from '../../src/simulator/kernel/pve-error.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../helpers/fake-ssh.js'
+import {ALLOW_SSH, fakeSsh, type FakeSsh} from '../helpers/fake-ssh.js'
 import {thisMachine} from '../helpers/guest-system.js'
 import {runCommand, type RunOptions} from '../helpers/run-command.js'
 import {RELEASES} from '../helpers/releases.js'
@@ -280,7 +280,7 @@ for (const pveVersion of RELEASES) {
     })
 
     it('says that ssh is missing, and that a container does not run, before anything is tried', async () => {
-      const none = await exec(['dns', '--json', '--', 'true'], {env: {PATH: '/nonexistent'}})
+      const none = await exec(['dns', '--json', '--', 'true'], {env: {...ALLOW_SSH, PATH: '/nonexistent'}})
       expect(none.json().error).to.include({code: 'not-supported', exitCode: 8})
       const stopped = await exec(['playground', '--json', '--', 'true'])
       expect(stopped.json().error).to.nested.include({exitCode: 6, 'details.reason': 'not-running'})

@@ -26,7 +26,7 @@ describe('maintenance of a node', () => {
 
   const run = async (...argv: string[]) => {
     const {json, exitCode} = await cluster.run(['proxmox', 'node', 'maintenance', ...argv, '--json'], {
-      env: {PATH: `${folder}${path.delimiter}${ssh.env.PATH}`},
+      env: {...ssh.env, PATH: `${folder}${path.delimiter}${ssh.env.PATH}`},
     })
     return {exitCode, result: json()}
   }
@@ -98,7 +98,7 @@ for (const pveVersion of NEWEST) {
     }
     const node = (...argv: string[]) =>
       cluster.run(['proxmox', 'node', ...argv, '--json'], {
-        env: {HOMELAB_STATE_DIR: folder, PATH: ssh.env.PATH},
+        env: {HOMELAB_STATE_DIR: folder, ...ssh.env},
         runtime: {sleep: (milliseconds) => new Promise((resolve) => void setTimeout(resolve, milliseconds / 100))},
       })
     const where = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)!.node

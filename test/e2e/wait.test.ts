@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
-import os from 'node:os'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
@@ -224,7 +223,7 @@ describe('wait for an address', () => {
       response.writeHead(statuses.length > 1 ? statuses.shift()! : statuses[0]!, {connection: 'close'})
       response.end()
     })
-    await new Promise<void>((resolve) => server.listen(0, resolve))
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   })
 
   afterEach(async () => {
@@ -244,26 +243,35 @@ describe('wait for an address', () => {
     expect(late.stderr).to.contain(`(last seen: ${url} answers 500)`)
   })
 
-  it("connects to the guest's address from here", async function () {
-    const own = Object.values(os.networkInterfaces()).flatMap((found) => found ?? [])
-    const address = own.find(({family, internal}) => family === 'IPv4' && !internal)?.address
-    // Loopback is never a guest's address, so without a network there is nothing to connect to.
-    if (address === undefined) this.skip()
-    statuses = [204]
-    const guests = cluster.simulator.world.store.of('guests')
-    const card = {name: 'eth0', 'ip-addresses': [{'ip-address': address, 'ip-address-type': 'ipv4', prefix: 24}]}
-    guests.update(100, {behaviour: {agent: {'network-get-interfaces': [card]}}})
-    const {port} = server.address() as AddressInfo
-    const conditions = ['--for', `tcp:${port}`, '--for', `http:${port}/health`]
-    const done = await cluster.run(['proxmox', 'vm', 'wait', 'db', ...conditions, '--json', ...QUICK])
+  it("asks the simulator instead of connecting to a simulated guest's address", async () => {
+    const conditions = ['--for', 'tcp:22', '--for', 'http:8080/health', '--for', 'https://db.lan/']
+    const done = await cluster.run([
+      'proxmox',
+      'vm',
+      'wait',
+      'db',
+      ...conditions,
+      '--timeout',
+      '5s',
+      '--json',
+      ...QUICK,
+    ])
     expect(done.exitCode).to.equal(0)
     expect(done.json().conditions.map(({lastSeen}: {lastSeen: string}) => lastSeen)).to.deep.equal([
-      `${address}:${port} accepts connections`,
-      `http://${address}:${port}/health answers 204`,
+      '10.0.0.101:22 accepts connections',
+      'http://10.0.0.101:8080/health answers 200',
+      'https://db.lan/ answers 200',
     ])
-    const elsewhere = ['--for', `tcp:${port}`, '--cidr', '198.51.100.0/24', '--timeout', '40ms', ...QUICK]
+    const elsewhere = ['--for', 'tcp:22', '--cidr', '198.51.100.0/24', '--timeout', '40ms', ...QUICK]
     const missed = await cluster.run(['proxmox', 'vm', 'wait', 'db', ...elsewhere])
     expect(missed.exitCode).to.equal(124)
     expect(missed.stderr).to.contain('it has no address')
+  })
+
+  it('refuses a URL outside the simulator: exit 8', async () => {
+    const url = 'http://198.51.100.7/'
+    const refused = await cluster.run(['proxmox', 'vm', 'wait', 'db', '--for', url, '--timeout', '5s', ...QUICK])
+    expect(refused.exitCode).to.equal(8)
+    expect(refused.stderr).to.contain('the simulator cannot connect to 198.51.100.7')
   })
 })

@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {forbidSsh} from './fake-ssh.js'
 import {HOMELAB} from './program.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -61,6 +62,7 @@ export function describeDocuments(documents: readonly string[]): void {
       const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-reader-'))
       const program = `#!/bin/sh\nexec ${HOMELAB} "$@"\n`
       fs.writeFileSync(path.join(home, 'homelab'), program, {mode: 0o755})
+      const forbidden = forbidSsh(home)
       fs.mkdirSync(path.join(home, 'node_modules'))
       fs.symlinkSync(root, path.join(home, 'node_modules/homelab'))
       const PATH = [home, path.dirname(process.execPath), process.env.PATH].join(':')
@@ -78,6 +80,7 @@ export function describeDocuments(documents: readonly string[]): void {
           for (const {command, output} of language === 'console' ? stepsOf(block) : []) {
             done.push(command)
             const {status, stdout} = run(command)
+            expect(forbidden.calls(), command).to.equal('')
             expect(status, `${command}\n${stdout}`).to.equal(0)
             expect(withoutMeasures(stdout), command).to.match(patternOf(output))
           }

@@ -5,9 +5,12 @@ import path from 'node:path'
 /** An `ha-manager` whose requests for maintenance reach the simulated cluster: see `startCluster`. */
 export const HA_MANAGER = `test "$1" != crm-command || echo "$3-$2 $4" >>"\${HA_REQUESTS:-/dev/null}"\n`
 
+/** Lets commands start ssh although their cluster is a simulator. Only use it together with a stand-in for ssh. */
+export const ALLOW_SSH = {HOMELAB_SIMULATOR_SSH: '1'} as const
+
 /** Programs named `ssh`, `pct` and `sudo` in a folder for the PATH. */
 export interface FakeSsh {
-  readonly env: {readonly PATH: string}
+  readonly env: typeof ALLOW_SSH & {readonly PATH: string}
   /** The arguments of each call of ssh. */
   calls(): string[][]
   /** Those of each call of pct. */
@@ -55,10 +58,18 @@ exec /bin/sh -c "$*"
   }
 
   return {
-    env: {PATH: `${folder}${path.delimiter}${process.env['PATH'] ?? ''}`},
+    env: {...ALLOW_SSH, PATH: `${folder}${path.delimiter}${process.env['PATH'] ?? ''}`},
     calls: () => read('ssh.log'),
     pctCalls: () => read('pct.log'),
     fail: (message) => program('ssh', `echo '${message}' >&2; exit 255\n`),
     remove: () => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}),
   }
+}
+
+/** Puts programs named ssh, scp, sftp and ping into a folder for the PATH. They fail, and `calls` returns how they were called. */
+export function forbidSsh(folder: string): {calls(): string} {
+  const log = path.join(folder, 'forbidden.log')
+  for (const name of ['ssh', 'scp', 'sftp', 'ping'])
+    fs.writeFileSync(path.join(folder, name), `#!/bin/sh\necho "${name} $*" >>'${log}'\nexit 255\n`, {mode: 0o755})
+  return {calls: () => (fs.existsSync(log) ? fs.readFileSync(log, 'utf8') : '')}
 }

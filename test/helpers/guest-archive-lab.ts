@@ -25,7 +25,7 @@ export class GuestArchiveLab {
   }
 
   get env(): Readonly<Record<string, string>> {
-    return {PATH: `${this.folder}:${this.#ssh.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'}
+    return {...this.#ssh.env, PATH: `${this.folder}:${this.#ssh.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'}
   }
 
   get #volumes() {

@@ -90,6 +90,7 @@ export class LiarHome {
       timing: {now, random: Math.random, sleep: systemClock.sleep},
       programs: new Programs({
         ...{HOME: this.folder, XDG_CACHE_HOME: this.at('cache')},
+        ...this.#ssh.env,
         PATH: `${this.at('faulty')}:${this.at('bin')}:${this.#ssh.env.PATH}`,
       }),
       state: new AutopilotState(this.#database, now, process.pid),

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {startCluster, type TestCluster} from './cluster.js'
-import {HA_MANAGER} from './fake-ssh.js'
+import {ALLOW_SSH, HA_MANAGER} from './fake-ssh.js'
 import {ConfigFolder} from './config-folder.js'
 import type {RunningCommand} from './run-command.js'
 
@@ -77,6 +77,7 @@ export class NodeLab {
     return this.cluster.run(['autopilot', ...argv, ...(argv.includes('-o') ? [] : ['--json'])], {
       configDir: this.#config.path,
       env: {
+        ...ALLOW_SSH,
         PATH: `${path.join(this.#folder, 'bin')}${path.delimiter}${process.env['PATH'] ?? ''}`,
       },
       runtime: {

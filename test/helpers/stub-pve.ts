@@ -20,7 +20,7 @@ export class StubPve extends Pve {
   readonly #sandbox = createSandbox()
 
   constructor(clock: Timing = new FakeClock(0)) {
-    super({endpoints: {}, serverTime: () => clock.now()} as Connection, clock, {
+    super({endpoints: {}, isSimulator: () => false, serverTime: () => clock.now()} as Connection, clock, {
       probe: {tcp: async () => ({ok: true, seen: ''}), http: async () => ({ok: true, seen: ''})},
       fetchText: () => okAsync(''),
     })

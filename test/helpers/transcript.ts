@@ -16,7 +16,7 @@ export interface Scene {
 /**
  * `# title`, then `$ command` and below it what it changes and prints; a blank line ends a scene. A command can end with `<<< stdin`, with `> file`, or with
  * `>>> answer | answer`: then it runs at a terminal (`↓` selects the next choice, `⎋` is Escape, `…` is none within a minute). IMAGES is the address of a web server with images, CLUSTER that of the cluster with the fingerprint PIN and a token's SECRET, which only
- * commands on contexts have to know, FOLDER that of the configuration, TASK and BACKUP are those that were printed last. `@ name text` writes a file, `! {…}` lets something go wrong (see the faults of the simulator), `! other image` changes the image. `? command` tells what a command changes and how it ends when one of its
+ * commands on contexts have to know, FOLDER that of the configuration, TASK and BACKUP are those that were printed last. `@ name text` writes a file, `! {…}` lets something go wrong (see the faults of the simulator), `! other image` changes the image, `! ssh` lets commands start a stand-in for ssh instead of asking the simulator. `? command` tells what a command changes and how it ends when one of its
  * requests is refused, or the answer to a change is lost: each in turn.
  */
 export function readScenes(text: string): readonly Scene[] {
@@ -59,10 +59,11 @@ export async function playScene(
   let called = 0
   /** That of the cluster, so that no result depends on the hour; commands that take a second are a minute apart. */
   const clock = {nowMs: cluster.simulator.world.clock.nowMs()}
+  const env = {PATH: ssh.env.PATH, CLI_WIDTH: '1000', EDITOR: "sed -i 's/^cores:.*/cores: 3/'"}
   const options: RunOptions = {
     configDir: folder.path,
     cwd: folder.path,
-    env: {...ssh.env, CLI_WIDTH: '1000', EDITOR: "sed -i 's/^cores:.*/cores: 3/'"},
+    env,
     runtime: timeOf(cluster, clock),
   }
   const {fingerprint, tokenSecret, url} = cluster.simulator
@@ -115,6 +116,9 @@ export async function playScene(
         lines.push(line)
         const [name = '', ...words] = line.slice(2).split(' ')
         folder.write(name, named(words.join(' ')).replaceAll('\\n', '\n'))
+      } else if (line === '! ssh') {
+        lines.push(line)
+        Object.assign(env, ssh.env)
       } else if (line === '! other image') {
         lines.push(line)
         web.image = Buffer.alloc(6000, 8)

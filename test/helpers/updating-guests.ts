@@ -7,6 +7,7 @@ import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import type {GuestSystem} from '../../src/simulator/qemu/agent/guest-system.js'
 import type {SentRequest} from './cluster.js'
+import {ALLOW_SSH} from './fake-ssh.js'
 import {thisMachine} from './guest-system.js'
 
 /** Answers as Debian's; `postinst` is what the new version does. */
@@ -60,8 +61,8 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     return guests
   }
 
-  get env(): {readonly PATH: string} {
-    return {PATH: `${path.join(this.folder, 'bin')}${path.delimiter}${process.env['PATH'] ?? ''}`}
+  get env(): typeof ALLOW_SSH & {readonly PATH: string} {
+    return {...ALLOW_SSH, PATH: `${path.join(this.folder, 'bin')}${path.delimiter}${process.env['PATH'] ?? ''}`}
   }
 
   url(vmid: number): string {

@@ -7,6 +7,7 @@ import path from 'node:path'
 import type {FaultSpec} from '../../src/simulator/faults/fault.js'
 import type {Answer} from '../../src/simulator/http/answer.js'
 import {startCluster, type SentRequest, type TestCluster} from '../helpers/cluster.js'
+import {ALLOW_SSH} from '../helpers/fake-ssh.js'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS
@@ -43,7 +44,7 @@ class Lab {
   async run(...argv: string[]) {
     const {exitCode, json, stderr} = await this.cluster.run(['autopilot', ...argv, '--json'], {
       configDir: this.home,
-      env: {PATH: `${this.at('bin')}:${process.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'},
+      env: {...ALLOW_SSH, PATH: `${this.at('bin')}:${process.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'},
       runtime: {now: () => this.now()},
     })
     return {exitCode, stderr, result: json()}

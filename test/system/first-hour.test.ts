@@ -160,7 +160,7 @@ describe('the first hour', () => {
     // As in a container: with systemd, it would be installed on this computer.
     fs.writeFileSync(path.join(home, 'systemctl'), '#!/bin/sh\necho offline\n', {mode: 0o755})
     const places = {HOME: home, HOMELAB_CONFIG_DIR: home, HOMELAB_AUTOPILOT_LISTEN: '127.0.0.1:0'}
-    const env = {...cluster.env, ...places, PATH: `${home}:${guests.env.PATH}`, TERM: 'xterm', TZ: NOON}
+    const env = {...cluster.env, ...places, ...guests.env, PATH: `${home}:${guests.env.PATH}`, TERM: 'xterm', TZ: NOON}
     const terminal = new PtySession('exec sh -i', env, {cols: 100, rows: 60})
     const context = await browser.newContext({viewport})
     context.setDefaultTimeout(0)

@@ -8,6 +8,7 @@ import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
 import {startCluster} from '../helpers/cluster.js'
 import {containerFolder} from '../helpers/container-folder.js'
+import {ALLOW_SSH} from '../helpers/fake-ssh.js'
 import {expectScreens} from '../helpers/screens.js'
 import {steady} from '../helpers/transcript.js'
 
@@ -56,6 +57,7 @@ describe('the program in one file', () => {
     const cluster = await startCluster()
     const env = {
       ...{...cluster.env, HOME: home, TOPIC: 'https://ntfy.example/secret'},
+      ...ALLOW_SSH,
       PATH: `${container.programs}:/usr/sbin:/usr/bin:/sbin:/bin`,
     }
     let child: ChildProcess

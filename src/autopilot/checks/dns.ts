@@ -14,6 +14,7 @@ type DnsCheck = CheckWith<typeof settings>
 export const dns: CheckKind = {
   type: 'dns',
   settings,
+  serverOf: ({server = 'the default DNS server'}: DnsCheck) => server.replace(/^([\d.]+|\[.*\]):\d+$/, '$1'),
   targetOf: ({name}: DnsCheck) => name,
   async find({address, name, server, timeoutMs}: DnsCheck, {signal}) {
     const {Resolver} = await import('node:dns/promises')

@@ -51,6 +51,8 @@ export interface CheckKind {
   readonly usesPrograms?: boolean
   /** Returns the name or address of the computer that the check connects to. Public ones need an internet connection. */
   hostOf?(check: HealthCheck): string
+  /** Returns the server that a check without `hostOf` asks. Each check that uses the network needs one of the two. */
+  serverOf?(check: HealthCheck): string
   /** Returns the target as shown in the dashboard, without possible secrets: no passwords and queries of URLs, no arguments of commands. */
   targetOf(check: HealthCheck): string | undefined
   /** Runs the check. */

@@ -1,3 +1,4 @@
+import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {CANNOT_CHECK, isPublic, type HealthCheck} from '../settings/health-check.js'
 import type {Programs} from '../programs/program.js'
 import type {CheckKind, CheckMeans, InsideCheck, Problem} from './kind.js'
@@ -20,9 +21,25 @@ export async function probe(
     const late = new Promise<Problem>((resolve) => {
       signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
     })
-    const found = kindOf(check).find(check, {programs: limited, signal, lastReport})
+    const found = simulate(check, programs) ?? kindOf(check).find(check, {programs: limited, signal, lastReport})
     return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
   })
+}
+
+/** Lets the simulator answer a check that would leave this machine; undefined if the check has to run as usual. */
+function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
+  const kind = kindOf(check)
+  const host = kind.hostOf?.(check) ?? kind.serverOf?.(check)
+  if (host === undefined || isLoopbackHost(host)) return undefined
+  return programs
+    .simulation()
+    ?.answers(host)
+    .then((answered) =>
+      answered.match(
+        (answers) => (answers ? undefined : `${host} does not answer`),
+        ({message}) => CANNOT_CHECK + message,
+      ),
+    )
 }
 
 /** True if a check needs an internet connection, judging by the name or address of its target. */

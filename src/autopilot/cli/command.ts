@@ -10,6 +10,7 @@ import {localZone, timingOf} from '../../cli/process/environment.js'
 import {AUTOPILOT_FILE} from '../../config/autopilot-files.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {secretsFolder, stateFolder} from '../../config/locations.js'
+import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, exitCodeOf, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {counted} from '../../domain/text/lines.js'
@@ -23,6 +24,7 @@ import {loadAutopilot, type AutopilotOptions} from '../file/load.js'
 import {AllGuests} from '../hosts/all-guests.js'
 import {Programs} from '../programs/program.js'
 import type {RunResult} from '../runs/service-runs.js'
+import {isGuestService} from '../services/list.js'
 import {unlistedGuests} from '../services/unlisted.js'
 import {copyTargets, type CopyTarget} from '../settings/copy.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
@@ -31,6 +33,7 @@ import {HealthRecords} from '../state/health-records.js'
 import {loadSqlite} from '../state/sqlite.js'
 import {AutopilotState} from '../state/state.js'
 import {clusterContext} from './cluster-context.js'
+import {isSimulated, simulatedHosts} from './simulation.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 
 export const autopilotFlags = {
@@ -177,23 +180,32 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
+    let isSimulator = await this.#usesSimulator(settings)
+    // A simulator that is started later, or reached through a forwarded port, is recognized when it is first contacted.
+    let latest: Pve | undefined
+    const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
+    const hosts = simulatedHosts(() => autopilot.cluster())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,
       false,
       settings.programMs,
-    )
+    ).withSimulation(simulation)
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
     const flags = this.globals as {readonly 'poll-interval'?: number}
-    return new Autopilot({
+    const autopilot: Autopilot = new Autopilot({
       ...{settings, folderUse, programs, timing, signal: this.signal},
       storageVariables: storageVariables(this.runtime.env),
       // Not in the state folder: if that is lost, its contents are restored from the signed backups.
       keyFile: path.join(secretsFolder(this.environment), 'backup-key'),
       state: new AutopilotState(database, () => timing.now(), process.pid),
       health: new HealthRecords(database),
-      connect: () => this.#connect(settings),
+      connect: async () =>
+        (await this.#connect(settings)).andTee((pve) => {
+          isSimulator ||= latest?.simulatesHosts === true
+          latest = pve
+        }),
       login: async () => {
         const {login} = (await this.clusterContext(settings)).unwrapOr({login: undefined})
         return login?.kind === 'token' ? login.id : (login?.username ?? '')
@@ -201,6 +213,17 @@ export abstract class AutopilotCommand extends BaseCommand {
       ssh: async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
+    return autopilot
+  }
+
+  /** A file without a cluster keeps its real hosts, even if someone has made a simulator the current context. */
+  async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
+    const typed = this.globals.context
+    if (!monitoring.cluster && typed === undefined && !services.some((service) => isGuestService(service))) return false
+    // The password is not needed, and reading it may run a command.
+    const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
+    const found = await clusterContext(this.environment, cluster, typed)
+    return found.isOk() && isSimulated(found.value, this.environment)
   }
 
   /** Opens the autopilot with the file that a run was started with. */

@@ -322,7 +322,9 @@ export class Monitor {
           .part(Checker)
           .probe(check)
           .then((problem) => {
-            if (problem === undefined || --left === 0) resolve(problem)
+            // A check that cannot run, e.g. with a simulator, is no evidence of an outage.
+            if (problem === undefined || problem.startsWith(CANNOT_CHECK)) resolve(undefined)
+            else if (--left === 0) resolve(problem)
           })
       }
     })

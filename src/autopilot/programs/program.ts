@@ -3,6 +3,7 @@ import {randomUUID} from 'node:crypto'
 import {Transform, type TransformCallback} from 'node:stream'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
+import {notSimulated, type SimulatedHosts} from '../../domain/shell/simulation.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
@@ -65,6 +66,8 @@ export interface Ended {
   readonly isLate?: boolean
   /** True if the program was ended because it made no progress. */
   readonly isStuck?: boolean
+  /** Why the program was not started. */
+  readonly refusal?: Failure
 }
 
 /** Default time limit. */
@@ -116,18 +119,25 @@ export class Programs {
     private readonly mostMs = MOST_MS,
     /** Time limit of `within`, for other hosts. */
     private readonly limitMs?: number,
+    /** Returns the hosts of the simulator if the cluster is one. No program may use SSH then. */
+    readonly simulation: () => SimulatedHosts | undefined = () => undefined,
   ) {}
+
+  /** Returns an object that leaves other hosts to the simulator whenever `simulation` returns one. */
+  withSimulation(simulation: Programs['simulation']): Programs {
+    return new Programs(this.environment, this.signal, this.isLimited, this.mostMs, this.limitMs, simulation)
+  }
 
   /** Returns an object whose programs continue after an interruption. */
   lasting(): Programs {
-    return new Programs(this.environment, undefined, false, this.mostMs)
+    return new Programs(this.environment, undefined, false, this.mostMs, undefined, this.simulation)
   }
 
   /** Runs a function with a time limit. Programs that still run at its end are killed, with all processes that they have started. */
   async within<T>(timeoutMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
     return withTimeLimit(
       timeoutMs,
-      (end) => work(new Programs(this.environment, end, true, this.mostMs, timeoutMs), end),
+      (end) => work(new Programs(this.environment, end, true, this.mostMs, timeoutMs, this.simulation), end),
       this.signal,
     )
   }
@@ -143,7 +153,16 @@ export class Programs {
     await Promise.allSettled(this.#last)
   }
 
-  start({args, cause: pattern, command, env, host, patienceMs}: Program): Running {
+  start(program: Program): Running {
+    const action = this.simulation() && sshAction(program)
+    if (action === undefined) return this.#spawn(program)
+    const refusal = notSimulated(action)
+    // Callers need streams, which behave like those of an ssh that cannot connect.
+    const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']})
+    return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
+  }
+
+  #spawn({args, cause: pattern, command, env, host, patienceMs}: Program): Running {
     const {isLimited, limitMs, signal} = this
     const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
     // Not for SSH: it may have started a master connection, which other programs share.
@@ -227,6 +246,17 @@ export class Programs {
       mostBytes = Infinity,
     }: {readonly accepted?: readonly number[]; readonly input?: string; readonly mostBytes?: number} = {},
   ): Promise<Result<string, Failure>> {
+    const simulated = this.simulation()
+    if (simulated !== undefined && program.host !== undefined) {
+      const host = program.host.destination.replace(/^.*@/, '')
+      const result = await simulated.run({host, words: [program.command, ...program.args], input: [input]})
+      return result.andThen(({exitCode, stderr, stdout}) => {
+        const end = {code: exitCode, stderr: Buffer.from(stderr).toString().trimEnd(), notFound: false}
+        const failed = failureOfProgram(program, end, accepted)
+        return failed === undefined ? ok(Buffer.from(stdout).toString()) : err(failed)
+      })
+    }
+
     const {ended, process: child, stop} = this.start(program)
     const parts: Buffer[] = []
     let left = mostBytes
@@ -241,6 +271,16 @@ export class Programs {
     const failed = failureOfProgram(program, end, accepted)
     return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
   }
+}
+
+/** Describes how a program would use SSH, for a message; undefined if it does not. */
+function sshAction({args, command, env = {}, host}: Program): string | undefined {
+  if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`
+  if (/(?:^|\/)(?:ssh|scp|sftp)$/.test(command)) return `run ${command}`
+  // restic starts ssh for such repositories.
+  return [...args, ...Object.values(env)].some((word) => word.startsWith('sftp:'))
+    ? 'use an SFTP repository'
+    : undefined
 }
 
 /** Ends the program "$@" after $0 seconds. On another host, it would not end with the connection. */
@@ -274,9 +314,10 @@ function sshWords(
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {cause: told, code, isLate: wasLate, isStuck, notFound, stderr}: Ended,
+  {cause: told, code, isLate: wasLate, isStuck, notFound, refusal, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
+  if (refusal !== undefined) return refusal
   if (code !== undefined && accepted.includes(code)) return undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
   if (notFound || (host !== undefined && code === 127)) {

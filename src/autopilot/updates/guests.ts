@@ -22,6 +22,8 @@ export interface GuestUpdateSettings extends GuestAccess {
   readonly update: ProgramUpdate
 }
 
+/** A simulated guest boots within seconds, so a trial need not wait for minutes before a broken one is rolled back. */
+const SIMULATED_BOOT_MS = 30_000
 const MARK = 'homelab-'
 const SNAPSHOT = new RegExp(`^${MARK}(\\d{8}-\\d{6}-[0-9a-z]{4})$`)
 
@@ -30,6 +32,7 @@ export class GuestUpdates extends Service implements Updater {
   private readonly found = this.pve.service(GuestService)
   private readonly inside: GuestPrograms
   private readonly installer: Installer
+  readonly patienceMs?: number
 
   constructor(
     pve: Pve,
@@ -37,6 +40,7 @@ export class GuestUpdates extends Service implements Updater {
   ) {
     super(pve)
     const {programs, service, update, waitOptions} = settings
+    if (programs.simulation() !== undefined) this.patienceMs = SIMULATED_BOOT_MS
     this.inside = new GuestPrograms(pve, settings)
     this.installer =
       update.strategy === 'plugin'

@@ -3,10 +3,9 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {sshArguments} from '../../domain/shell/ssh-command.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
 import {BaseCommand} from '../base-command.js'
-import {NO_SSH} from '../shell/container-shell.js'
+import {Ssh} from '../shell/ssh.js'
 import {dryRunFlag} from '../flags.js'
 import {execDocument} from '../shell/exec-command.js'
-import {runProcess} from '../process/run.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {AddressService} from '../../services/guest/addresses.js'
 
@@ -39,22 +38,20 @@ export abstract class GuestSshCommand extends BaseCommand {
     const {address, insteadOf} = await this.unwrap(addresses.first(guest, requestFrom(flags)))
     if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
     const target = {host: address.address, ...(user !== undefined && {user})}
-    const args = sshArguments(target, {batch: this.globals['no-input'], more: words})
+    const options = {batch: this.globals['no-input'], more: words}
     if (flags['dry-run']) {
-      const command = ['ssh', ...args]
+      const command = ['ssh', ...sshArguments(target, options)]
       return this.present({dryRun: true, vmid: guest.vmid, address, command}, {text: shellLine(command)})
     }
 
     const shown = this.format === 'table'
     const end = await this.unwrap(
-      runProcess(this.runtime, {
-        program: 'ssh',
-        args,
+      new Ssh(this.runtime, await this.pve()).run(target, {
+        ...options,
         stdin: 'pass',
         stdout: shown ? 'pass' : 'keep',
         stderr: shown ? 'pass' : 'keep',
         signal: this.signal,
-        missing: NO_SSH,
       }),
     )
     this.endWith(end.exitCode)

@@ -7,6 +7,7 @@ import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, carryOut} from '../change.js'
 import {dryRunFlag} from '../flags.js'
 import {nodeArgument, nodeOf} from './argument.js'
+import {Ssh} from '../shell/ssh.js'
 import {runAsRoot} from './root-shell.js'
 
 /** Changes the HA maintenance mode of a node over SSH, because the API does not offer it. */
@@ -20,6 +21,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
     const {args, flags} = await this.parse()
     const node = this.unwrap(await nodeOf(args, await this.pve()))
     const {ssh} = await this.settings()
+    const shell = new Ssh(this.runtime, await this.pve())
     const nodes = new NodeSshService(await this.pve(), ssh)
     const target = await this.unwrap(nodes.maintenanceTarget(node))
     const words = maintenanceCommand(node, this.on)
@@ -27,7 +29,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
     const where = `over SSH to ${sshLabel(target)}: ${command}`
     const change: object = {node, maintenance: this.on, command}
     const send = () =>
-      runAsRoot(this.runtime, target, words, {batch: this.globals['no-input'], signal: this.signal})
+      runAsRoot(shell, target, words, {batch: this.globals['no-input'], signal: this.signal})
         .map(() => change)
         .mapErr((failed) => ({
           ...failed,

@@ -7,6 +7,7 @@ import {memoryCeilingFlag, policyOf, type PlacementFlags} from '../placement-fla
 import type {DrainSettings} from '../../services/migration/drain.js'
 import {journalsOf} from '../../config/drain-journals.js'
 import {NodeSshService} from '../../services/node/ssh.js'
+import {Ssh} from '../shell/ssh.js'
 import {runAsRoot} from './root-shell.js'
 
 export const nodeMoveFlags = {
@@ -19,15 +20,14 @@ export const nodeMoveFlags = {
 export abstract class NodeMoveCommand extends BaseCommand {
   protected async drainSettings(flags: PlacementFlags): Promise<DrainSettings> {
     const settings = await this.settings()
+    const shell = new Ssh(this.runtime, await this.pve())
     const nodes = new NodeSshService(await this.pve(), settings.ssh)
     return {
       journals: journalsOf(this.environment, settings.name),
       policy: policyOf(flags, settings),
       run: this.environment.unique(),
       rootShell: async (node, words) =>
-        nodes
-          .target(node)
-          .andThen((target) => runAsRoot(this.runtime, target, words, {batch: true, signal: this.signal})),
+        nodes.target(node).andThen((target) => runAsRoot(shell, target, words, {batch: true, signal: this.signal})),
       ceilingGiven: flags['memory-ceiling'] !== undefined,
     }
   }

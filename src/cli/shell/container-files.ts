@@ -6,11 +6,11 @@ import {fileFailure} from '../../services/shell/files.js'
 import {runInContainer, type ContainerRun} from './container-shell.js'
 import type {LocalSink} from '../process/local-file.js'
 import type {ProcessEnd} from '../process/run.js'
-import type {Runtime} from '../process/runtime.js'
+import type {Ssh} from './ssh.js'
 
 /** A container, and how to connect to its node. */
 export interface ContainerPlace {
-  readonly runtime: Runtime
+  readonly ssh: Ssh
   readonly container: Guest
   readonly target: SshTarget & {readonly user: string}
   readonly batch: boolean
@@ -56,19 +56,18 @@ export function pullFromContainer(place: ContainerPlace, path: string, sink: Loc
 }
 
 function run(
-  {runtime, container, target, batch, signal}: ContainerPlace,
+  {ssh, container, target, batch, signal}: ContainerPlace,
   path: string,
   plan: Pick<ContainerRun, 'command' | 'stdin' | 'stdout'>,
 ): ResultAsync<ProcessEnd, Failure> {
-  return runInContainer(runtime, container, target, {...plan, stderr: 'keep', tty: false, batch, signal}).andThen(
-    (end) =>
-      end.exitCode === 0
-        ? okAsync(end)
-        : errAsync(
-            signal.aborted
-              ? failure('interrupted', `interrupted while copying ${path}`)
-              : fileFailure(container, path, Buffer.from(end.stderr).toString('utf8').trim().split('\n').at(-1) ?? ''),
-          ),
+  return runInContainer(ssh, container, target, {...plan, stderr: 'keep', tty: false, batch, signal}).andThen((end) =>
+    end.exitCode === 0
+      ? okAsync(end)
+      : errAsync(
+          signal.aborted
+            ? failure('interrupted', `interrupted while copying ${path}`)
+            : fileFailure(container, path, Buffer.from(end.stderr).toString('utf8').trim().split('\n').at(-1) ?? ''),
+        ),
   )
 }
 

@@ -2,14 +2,12 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import {containerLine, sshArguments, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
-import {runProcess, type ProcessEnd, type ProcessPlan} from '../process/run.js'
-import type {Runtime} from '../process/runtime.js'
+import {containerLine, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
+import type {ProcessEnd, ProcessPlan} from '../process/run.js'
+import type {Ssh} from './ssh.js'
 
 /** Exit code of `ssh` if the connection fails. */
 const SSH_FAILED = 255
-
-export const NO_SSH = 'Install OpenSSH (the package openssh-client), or put ssh on the PATH'
 
 export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
   readonly command: readonly string[]
@@ -25,17 +23,16 @@ export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 's
  * @returns `unreachable` for exit code 255, which always means that ssh has failed
  */
 export function runInContainer(
-  runtime: Runtime,
+  ssh: Ssh,
   container: Guest,
   target: SshTarget & {readonly user: string},
-  {command, tty, batch, ...streams}: ContainerRun,
+  {command, ...options}: ContainerRun,
 ): ResultAsync<ProcessEnd, Failure> {
   if (container.status !== 'running' && container.status !== 'unknown') return errAsync(notRunning(container))
   const line = containerLine(container.vmid, command, target.user)
-  const args = [...sshArguments(target, {tty, batch}), line]
-  return runProcess(runtime, {program: 'ssh', args, missing: NO_SSH, ...streams}).andThen((end) =>
-    end.exitCode === SSH_FAILED ? errAsync(sshFailed(container, target, end)) : okAsync(end),
-  )
+  return ssh
+    .run(target, {line, ...options})
+    .andThen((end) => (end.exitCode === SSH_FAILED ? errAsync(sshFailed(container, target, end)) : okAsync(end)))
 }
 
 /** Describes the connection for messages. */

@@ -66,7 +66,7 @@ A stopped simulator continues with its last state; use --fixture for a fresh clu
       text: [
         `${name} ${how} at ${row.url}`,
         `fingerprint ${row.fingerprint}`,
-        'Its guests run no programs: what exec prints is made up.',
+        'Commands in guests, updates and health checks are simulated; no SSH is used.',
       ].join('\n'),
     })
   }

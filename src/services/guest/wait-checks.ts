@@ -12,6 +12,7 @@ import {NodeLimit} from '../operation/node-limit.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {AgentService} from '../shell/agent.js'
 import {AddressService} from './addresses.js'
+import {ProbeService} from './probe.js'
 import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 
 /** Result of a program in a guest. */
@@ -69,6 +70,7 @@ const PROBE_MS = 3000
 /** Checks conditions that cannot be decided with a guest's status. */
 export class GuestChecks extends Service {
   private readonly finder = this.pve.service(GuestProbe)
+  private readonly probe = this.pve.service(ProbeService)
   private readonly limit = new NodeLimit()
 
   /** Checks several conditions of a guest. Values that they have in common are read only once. */
@@ -109,7 +111,7 @@ export class GuestChecks extends Service {
           case 'tcp': {
             const host = hostIn(await found())
             if (host.isErr()) return host.error
-            return verdict(await this.pve.outside.probe.tcp(host.value, condition.port, this.limits(waitOptions)))
+            return verdict(await this.probe.tcp(host.value, condition.port, this.limits(waitOptions)))
           }
 
           case 'http': {
@@ -118,13 +120,11 @@ export class GuestChecks extends Service {
             const {path, port, scheme} = condition
             const at = host.value.includes(':') ? `[${host.value}]` : host.value
             const url = `${scheme}://${at}${port === undefined ? '' : `:${port}`}${path}`
-            return verdict(await this.pve.outside.probe.http(url, {...this.limits(waitOptions), anyCertificate: true}))
+            return verdict(await this.probe.http(url, {...this.limits(waitOptions), anyCertificate: true}))
           }
 
           case 'url':
-            return verdict(
-              await this.pve.outside.probe.http(condition.url, {...this.limits(waitOptions), anyCertificate: false}),
-            )
+            return verdict(await this.probe.http(condition.url, {...this.limits(waitOptions), anyCertificate: false}))
 
           case 'lock-free':
           case 'running':
@@ -163,6 +163,6 @@ function cloudInitUnseen(why: Failure): Failure | Verdict {
     : unseen(why)
 }
 
-function verdict({ok: good, seen}: ProbeResult): Verdict {
-  return good ? met(seen) : pending(seen)
+function verdict(probed: Result<ProbeResult, Failure>): Failure | Verdict {
+  return probed.match(({ok: good, seen}) => (good ? met(seen) : pending(seen)), unseen)
 }

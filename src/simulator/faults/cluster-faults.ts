@@ -42,6 +42,12 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       break
     }
 
+    // the update job checks for this fault itself
+    case 'bad-update': {
+      guestOf(world, fault.vmid)
+      break
+    }
+
     case 'storage-full': {
       fill(world, fault)
       break
@@ -93,7 +99,8 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
   const {world} = ground
   const nodes = world.store.of('nodes')
   switch (fault.kind) {
-    case 'agent-refusal': {
+    case 'agent-refusal':
+    case 'bad-update': {
       break
     }
 

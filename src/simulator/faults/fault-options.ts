@@ -44,6 +44,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'worker-fail': {takes: [...TASK, 'text']},
   lock: {needs: ['vmid'], takes: ['lock']},
   'agent-refusal': {needs: ['vmid', 'command'], takes: ['text']},
+  'bad-update': {needs: ['vmid']},
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'tickets-expired': {},
   'node-offline': {needs: ['node']},

@@ -57,6 +57,8 @@ export type ClusterFault =
   | {readonly kind: 'lock'; readonly vmid: number; readonly lock?: string}
   /** The guest agent refuses a command (`exec`, `fsfreeze-freeze`, …): as disabled by its configuration, or with the given text. */
   | {readonly kind: 'agent-refusal'; readonly vmid: number; readonly command: string; readonly text?: string}
+  /** The next package update breaks a guest, until it is rolled back or restored. */
+  | {readonly kind: 'bad-update'; readonly vmid: number}
   /** A full storage, on all nodes that have it or on one. */
   | {readonly kind: 'storage-full'; readonly storage: string; readonly node?: string; readonly freeBytes?: number}
   | {readonly kind: 'node-offline'; readonly node: string}

@@ -85,6 +85,7 @@ export function addSnapshot(
     ...facts,
     config: {...savedConfig(guest.config), ...extraConfig},
     ...(parent !== undefined && {parent: String(parent)}),
+    ...(guest.behaviour?.system && {system: guest.behaviour.system}),
   }
   return {
     snapshots: {...guest.snapshots, [name]: snapshot},

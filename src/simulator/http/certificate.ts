@@ -1,6 +1,8 @@
 import {existsSync, mkdirSync, readFileSync, renameSync, writeFileSync} from 'node:fs'
 import {join} from 'node:path'
 
+import {SIMULATOR_ORGANIZATION} from '../../domain/shell/simulation.js'
+
 /** Key and certificate of a node in PEM, and the fingerprint for clients. */
 export interface Certificate {
   readonly key: string
@@ -25,7 +27,7 @@ export async function makeCertificate(node: string): Promise<Certificate> {
     serialNumber: Buffer.from(webcrypto.getRandomValues(new Uint8Array(8)))
       .toString('hex')
       .replace(/^./, '1'),
-    name: `CN=${node}, O=Simulated PVE Node`,
+    name: `CN=${node}, O=${SIMULATOR_ORGANIZATION}`,
     notBefore: new Date(Date.now() - DAY_MS),
     notAfter: new Date(Date.now() + 730 * DAY_MS),
     signingAlgorithm: algorithm,

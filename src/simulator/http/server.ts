@@ -5,6 +5,7 @@ import net from 'node:net'
 import {authenticate, AuthenticationError} from '../access/authenticate.js'
 import {PveError} from '../kernel/pve-error.js'
 import {ProxyError, type ApiResult, type Router} from '../kernel/router.js'
+import {answerHostRequest, HOSTS_PATH} from '../system/hosts.js'
 import {apiFailure, type Answer, type AnswerTexts, encode, type Format, refusal, statusText, success} from './answer.js'
 import {decodeBody, decodeForm, HttpError, type RawParameters} from './body.js'
 import {receiveUpload} from './multipart.js'
@@ -377,6 +378,7 @@ export class NodeServer {
 
     const finish = (result: ApiResult | Download): Answer => success(result, format as Format, this.texts)
     try {
+      if (path.startsWith(HOSTS_PATH)) return finish({data: answerHostRequest(world, call)})
       found = call.found ?? this.options.router.match(world, call)
       const result = this.options.router.handle(world, {...call, via: this.node}, found)
       return result instanceof Promise ? result.then(finish, fail) : finish(result)

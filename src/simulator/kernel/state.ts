@@ -150,6 +150,7 @@ export interface SnapshotRecord {
   readonly parent?: string
   readonly vmstate?: boolean
   readonly snapstate?: string
+  readonly system?: SystemState
 }
 
 export interface RunRecord {
@@ -200,6 +201,18 @@ export interface GuestBehaviour {
   readonly shutdownSeconds?: number
   /** Replies of the guest agent by command; absent if no agent is running. */
   readonly agent?: {readonly [command: string]: Json}
+  readonly system?: SystemState
+}
+
+/** Changes that simulated commands have made on the disk of a guest. */
+export interface SystemState {
+  /** Contents by path, with one character per byte. */
+  readonly files?: {readonly [path: string]: string}
+  readonly isUpdated?: boolean
+  /** True after an update with the fault `bad-update`: all commands fail, and no port answers. */
+  readonly isBroken?: boolean
+  /** A finished update job of the autopilot, until its folder is deleted. */
+  readonly job?: {readonly folder: string; readonly report: string; readonly breaksGuest: boolean} | undefined
 }
 
 export interface StorageRecord {

@@ -240,12 +240,13 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     const bytes = volumes.reduce((sum, {used}) => sum + used, 0)
     await task.sleep(UNPACK_SECONDS + (bytes / GIB) * SECONDS_PER_GIB)
     checkWritable(world, 'lxc', node, vmid, task.upid)
+    const system = recovered?.contents.behaviour?.system
     world.store.of('guests').put(vmid, {
       vmid,
       type: 'lxc',
       node,
       config,
-      behaviour: {shutdownSeconds: SHUTDOWN_SECONDS},
+      behaviour: {shutdownSeconds: SHUTDOWN_SECONDS, ...(system && {system})},
     })
     if (recovered?.contents.firewall) world.store.of('firewall').put(`lxc/${vmid}`, recovered.contents.firewall)
     addToPool(world, plan.pool, vmid)

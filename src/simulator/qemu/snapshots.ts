@@ -9,6 +9,7 @@ import {
   rolledBack,
   snapshotOf,
 } from '../guest/snapshots.js'
+import {systemAt} from '../system/disk.js'
 import {die, errorText} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {allocateVolume} from '../storage/allocate.js'
@@ -215,7 +216,7 @@ export function rollbackSnapshot(call: Call): string {
 
       const guest = loadVm(world, node, vmid)
       const next = withOptions(rolledBack(guest, name), {lock: null, vmstate: null, runningmachine: null})
-      updateVm(world, guest, {config: next, pending: undefined, forcedDeletions: undefined})
+      updateVm(world, guest, {config: next, pending: undefined, forcedDeletions: undefined, ...systemAt(guest, name)})
     } catch (error) {
       unlock(world, node, vmid, 'rollback')
       throw error

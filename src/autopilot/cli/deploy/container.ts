@@ -48,9 +48,9 @@ export class DeployedContainer {
     script: string,
     {input, words = []}: {readonly words?: readonly string[]; readonly input?: AsyncIterable<Uint8Array>} = {},
   ): ResultAsync<string, Failure> {
-    const {batch, container, runtime, signal, target} = this.place
+    const {batch, container, ssh, signal, target} = this.place
     const command = ['/usr/bin/env', ...ENVIRONMENT, '/bin/sh', '-c', script, 'sh', ...words]
-    return runInContainer(runtime, container, target, {
+    return runInContainer(ssh, container, target, {
       ...{command, tty: false, batch, signal, stdin: input ?? 'none', stdout: 'keep', stderr: 'keep'},
     }).andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return okAsync(Buffer.from(stdout).toString('utf8').trim())

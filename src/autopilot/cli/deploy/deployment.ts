@@ -5,6 +5,7 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 
 import {localSink, localSource} from '../../../cli/process/local-file.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
 import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
@@ -57,6 +58,7 @@ type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>
  */
 export class Deployment {
   readonly #access: DeployedAccess
+  readonly #ssh: Ssh
 
   constructor(
     private readonly parts: DeployParts,
@@ -64,6 +66,7 @@ export class Deployment {
     private readonly container: Guest,
   ) {
     this.#access = parts.pve.service(DeployedAccess)
+    this.#ssh = new Ssh(parts.runtime, parts.pve)
   }
 
   /** @param program file with the program for Linux */
@@ -137,7 +140,7 @@ export class Deployment {
   /** Keeps the state of the autopilot in a file, if it has any, and deletes its container, its login and its SSH key. */
   async remove(): Promise<Result<string | undefined, Failure>> {
     const {container, parts, settings} = this
-    const {options, pve, runtime} = parts
+    const {options, pve} = parts
     const name = container.name ?? ''
     const opened = await this.open()
     if (opened.isErr()) return err(opened.error)
@@ -157,7 +160,7 @@ export class Deployment {
       ['delete its API token', () => this.#access.forget(name, options)],
     ])
     for (const host of hostsOf(settings)) {
-      const forgotten = done.isErr() ? ok('') : await forgetOn(host, keyName(name), runtime)
+      const forgotten = done.isErr() ? ok('') : await forgetOn(host, keyName(name), this.#ssh)
       if (forgotten.isErr())
         options.onWarning?.(`${host.label} still accepts the key "${keyName(name)}": ${forgotten.error.message}`)
     }
@@ -170,10 +173,10 @@ export class Deployment {
   }
 
   private async open(): Promise<Result<DeployedContainer, Failure>> {
-    const {batch, context, pve, runtime, signal} = this.parts
+    const {batch, context, pve, signal} = this.parts
     const target = await new NodeSshService(pve, context.ssh).target(this.container.node)
     return target.map(
-      (found) => new DeployedContainer({runtime, container: this.container, target: found, batch, signal}),
+      (found) => new DeployedContainer({ssh: this.#ssh, container: this.container, target: found, batch, signal}),
     )
   }
 
@@ -200,7 +203,7 @@ export class Deployment {
       {words: [keyName(name)]},
     )
     if (key.isErr()) return [key.error.message]
-    const known = await Promise.all(hosts.map((host) => acceptOn(host, key.value, this.parts.runtime)))
+    const known = await Promise.all(hosts.map((host) => acceptOn(host, key.value, this.#ssh)))
     const reached = known.flatMap((one): KnownHost[] => (one.isOk() ? [one.value] : []))
     const written = await inside.run(
       'write the SSH configuration',

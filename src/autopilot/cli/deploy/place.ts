@@ -8,6 +8,7 @@ import {createdText, previewText} from '../../../cli/create/created-text.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {notSimulated} from '../../../domain/shell/simulation.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {ContainerCreateService} from '../../../services/clone/create.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
@@ -52,6 +53,10 @@ export function planContainer(
   input: GuestCreateInput,
   options: ApplyOptions,
 ): ResultAsync<ContainerPlan, Failure> {
+  if (pve.simulatesHosts)
+    return errAsync(
+      notSimulated('run the autopilot in a container', 'To try it on this machine: homelab autopilot serve'),
+    )
   if (existing !== undefined)
     return pve
       .service(ExistingGuests)

@@ -1,10 +1,9 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
-import {runProcess} from '../../../cli/process/run.js'
-import type {Runtime} from '../../../cli/process/runtime.js'
-import {NO_SSH} from '../../../cli/shell/container-shell.js'
+import type {ProcessEnd} from '../../../cli/process/run.js'
+import type {Ssh} from '../../../cli/shell/ssh.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {sshArguments, type SshTarget} from '../../../domain/shell/ssh-command.js'
+import type {SshTarget} from '../../../domain/shell/ssh-command.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {hostOf} from '../../programs/program.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
@@ -55,10 +54,12 @@ export interface KnownHost {
  * Lets the autopilot log in to a host. This computer's ssh makes the connection, so the host's keys come from a host that it trusts.
  * @param key public key of the container
  */
-export function acceptOn({label, target}: ReachedHost, key: string, runtime: Runtime): ResultAsync<KnownHost, Failure> {
-  return ssh(runtime, ['-G', target.host])
+export function acceptOn({label, target}: ReachedHost, key: string, ssh: Ssh): ResultAsync<KnownHost, Failure> {
+  return ssh
+    .settingsOf(target.host)
+    .andThen(outputOf)
     .andThen((settings) =>
-      remotely(runtime, target, ACCEPT, key).map((printed) => {
+      remotely(ssh, target, ACCEPT, key).map((printed) => {
         const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
         const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
         const address = port === '22' ? host : `[${host}]:${port}`
@@ -74,26 +75,19 @@ export function acceptOn({label, target}: ReachedHost, key: string, runtime: Run
 }
 
 /** @param comment the comment of the key */
-export function forgetOn({target}: ReachedHost, comment: string, runtime: Runtime): ResultAsync<string, Failure> {
-  return remotely(runtime, target, FORGET, comment)
+export function forgetOn({target}: ReachedHost, comment: string, ssh: Ssh): ResultAsync<string, Failure> {
+  return remotely(ssh, target, FORGET, comment)
 }
 
-function remotely(runtime: Runtime, target: SshTarget, script: string, word: string): ResultAsync<string, Failure> {
+function remotely(ssh: Ssh, target: SshTarget, script: string, word: string): ResultAsync<string, Failure> {
   const line = shellLine(['/bin/sh', '-c', script, 'sh', word])
-  return ssh(runtime, [...sshArguments(target, {tty: false, batch: true}), line])
+  return ssh
+    .run(target, {line, tty: false, batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'})
+    .andThen(outputOf)
 }
 
-function ssh(runtime: Runtime, args: readonly string[]): ResultAsync<string, Failure> {
-  return runProcess(runtime, {
-    program: 'ssh',
-    args,
-    stdin: 'none',
-    stdout: 'keep',
-    stderr: 'keep',
-    missing: NO_SSH,
-  }).andThen(({exitCode, stderr, stdout}) =>
-    exitCode === 0
-      ? okAsync(Buffer.from(stdout).toString('utf8'))
-      : errAsync(failure('unreachable', Buffer.from(stderr).toString('utf8').trim() || `ssh ended with ${exitCode}`)),
-  )
+function outputOf({exitCode, stderr, stdout}: ProcessEnd): ResultAsync<string, Failure> {
+  return exitCode === 0
+    ? okAsync(Buffer.from(stdout).toString('utf8'))
+    : errAsync(failure('unreachable', Buffer.from(stderr).toString('utf8').trim() || `ssh ended with ${exitCode}`))
 }

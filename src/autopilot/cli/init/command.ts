@@ -1,4 +1,6 @@
+import {ok} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
+import {loadContext} from '../../../cli/connect.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {byVmid} from '../../../domain/guest.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -17,6 +19,7 @@ import {currentContext} from '../cluster-context.js'
 import {AutopilotCommand} from '../command.js'
 import {programFor} from '../deploy/place.js'
 import {hasSystemd} from '../install.js'
+import {isSimulated, simulatedHosts} from '../simulation.js'
 import {sendTestMessage} from '../test-message.js'
 import type {Given, Topic} from './choices.js'
 import {newOnHosts} from './new-on-hosts.js'
@@ -79,7 +82,11 @@ export abstract class InitCommand extends AutopilotCommand {
   /** Finds the services on hosts for `--host`. */
   protected async onHosts(file: string, hosts: readonly string[]): Promise<readonly FoundService[]> {
     const place = {file, uid: this.environment.uid}
-    const found = await this.unwrap(servicesOnHosts(hosts, this.programs, place))
+    const context = await loadContext(this.environment, this.globals.context, () => {})
+    const isSimulator = context.isOk() && (await isSimulated(context.value, this.environment))
+    const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
+    const programs = this.programs.withSimulation(() => simulated)
+    const found = await this.unwrap(servicesOnHosts(hosts, programs, place))
     for (const [host, services] of found)
       if (services.length === 0) this.note(`no virtual machines of libvirt and no Compose projects found on ${host}`)
     return [...found.values()].flat()

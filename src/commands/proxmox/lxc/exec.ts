@@ -1,6 +1,7 @@
 import {Flags} from '@oclif/core'
 import {runInContainer, wayTo} from '../../../cli/shell/container-shell.js'
 import {execFlags, GuestExecCommand, type ExecEnd, type ExecFlags} from '../../../cli/shell/exec-command.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 
@@ -41,7 +42,7 @@ stdin, stdout and stderr are passed through unchanged. The exit code is that of 
     const terminal = runtime.stdin.isTTY && runtime.stdout.isTTY && printsBytes
     this.detail(wayTo(container, target))
     const end = await this.unwrap(
-      runInContainer(runtime, container, target, {
+      runInContainer(new Ssh(runtime, await this.pve()), container, target, {
         command,
         tty: flags.tty ?? (terminal && flags.stdin !== false),
         batch: this.globals['no-input'],

@@ -16,7 +16,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   }
   static override description = `Requests: fail, drop, delay, truncate and answer affect the first request that matches --method, --path and --node, or others with --nth, --times or --always.
 Tasks: task-fail, task-hang and task-warn affect the first running task that matches --type, --vmid and --node; worker-fail prevents its start.
-Cluster: lock, agent-refusal, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate last until cleared.
+Cluster: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate last until cleared.
 Single events: tickets-expired, node-online, pvestatd-resume.
 
 Faults are cleared when the simulator stops or is reset.`

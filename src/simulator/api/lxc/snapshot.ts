@@ -11,6 +11,7 @@ import {
   snapshotList,
   snapshotOf,
 } from '../../guest/snapshots.js'
+import {systemAt} from '../../system/disk.js'
 import {die} from '../../kernel/pve-error.js'
 import {storageConfig} from '../../storage/volumes.js'
 import {mountPoints} from '../../lxc/mount-points.js'
@@ -103,7 +104,7 @@ export const lxcSnapshotRoutes: Routes = {
         setOptions(world, vmid, {lock: 'rollback'})
         await task.sleep(SNAPSHOT_SECONDS)
         const {pending: _pending, ...current} = loadGuest(world, 'lxc', node, vmid)
-        world.store.of('guests').put(vmid, {...current, config: rolledBack(current, name)})
+        world.store.of('guests').put(vmid, {...current, ...systemAt(current, name), config: rolledBack(current, name)})
       })
       if (call.flag('start')) await startContainer(world, node, vmid, task)
     })

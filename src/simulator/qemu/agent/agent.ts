@@ -1,4 +1,5 @@
 import {die, type Json} from '../../kernel/pve-error.js'
+import {runAutopilotScript} from '../../system/autopilot-scripts.js'
 import {isAgentEnabled} from '../status.js'
 import {loadVm} from '../vm.js'
 import {refusalOf} from './commands.js'
@@ -130,7 +131,9 @@ export async function execute(
 
   const programs = (answers['exec'] ?? {}) as Answers
   const found = programs[command.join(' ')] ?? programs[command[0] ?? ''] ?? programs['*']
-  const programmed = (found ?? runProgram(guest, command, input)) as Outcome
+  const scripted = found === undefined ? runAutopilotScript(world, vmid, command) : undefined
+  const answered = scripted && {exitcode: scripted.exitCode, 'out-data': scripted.stdout, 'err-data': scripted.stderr}
+  const programmed = (found ?? answered ?? runProgram(guest, command, input)) as Outcome
   const {seconds, error, ...outcome} = programmed
   if (error !== undefined) return agentError(String(error))
   set({

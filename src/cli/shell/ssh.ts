@@ -1,0 +1,65 @@
+import {errAsync, ResultAsync} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import {notSimulated} from '../../domain/shell/simulation.js'
+import {sshArguments, type SshOptions, type SshTarget} from '../../domain/shell/ssh-command.js'
+import type {Pve} from '../../repositories/pve.js'
+import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
+import {runProcess, type ProcessEnd, type ProcessPlan} from '../process/run.js'
+import type {Runtime} from '../process/runtime.js'
+
+const NO_SSH = 'Install OpenSSH (the package openssh-client), or put ssh on the PATH'
+const NOTHING = new Uint8Array()
+
+export interface SshRun extends SshOptions, Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
+  /** Command line for the remote shell. Without it, `more` contains the command, or ssh opens a shell. */
+  readonly line?: string
+}
+
+/** The only way for the client to start ssh. If the cluster is a simulator, the simulator runs the command instead. */
+export class Ssh {
+  constructor(
+    private readonly runtime: Runtime,
+    private readonly pve: Pve,
+  ) {}
+
+  /** @returns `not-supported` if ssh is not installed, or if the simulator cannot run the command */
+  run(target: SshTarget, run: SshRun): ResultAsync<ProcessEnd, Failure> {
+    if (this.pve.simulatesHosts) return this.simulate(target, run)
+    const args = [...sshArguments(target, run), ...(run.line === undefined ? [] : [run.line])]
+    return this.start(args, run)
+  }
+
+  /** Prints the settings that OpenSSH has for a host. */
+  settingsOf(host: string): ResultAsync<ProcessEnd, Failure> {
+    if (this.pve.simulatesHosts) return errAsync(notSimulated(`connect to ${host} with SSH`))
+    return this.start(['-G', host], {stdin: 'none', stdout: 'keep', stderr: 'keep'})
+  }
+
+  private start(args: readonly string[], {signal, stderr, stdin, stdout}: SshRun): ResultAsync<ProcessEnd, Failure> {
+    const streams = {stdin, stdout, stderr, ...(signal !== undefined && {signal})}
+    return runProcess(this.runtime, {program: 'ssh', args, missing: NO_SSH, ...streams})
+  }
+
+  private simulate({host}: SshTarget, run: SshRun): ResultAsync<ProcessEnd, Failure> {
+    const {runtime} = this
+    const line = run.line ?? run.more?.join(' ') ?? ''
+    if (line === '' || line.startsWith('-')) {
+      const hint =
+        'Give a command after --, or use the console: homelab proxmox vm console, homelab proxmox lxc console'
+      return errAsync(notSimulated('open an SSH session or use options of ssh', hint))
+    }
+
+    const input = run.stdin === 'pass' ? runtime.stdin : run.stdin === 'none' ? undefined : run.stdin
+    const simulated = this.pve.service(SimulatedHostsService).run({host, words: ['sh', '-c', line], input})
+    return new ResultAsync(simulated).map(async ({exitCode, stderr, stdout}) => {
+      if (run.stdout === 'pass') runtime.stdout.write(stdout)
+      else if (run.stdout !== 'keep') await run.stdout(stdout)
+      if (run.stderr === 'pass') runtime.stderr.write(stderr)
+      return {
+        exitCode,
+        stdout: run.stdout === 'keep' ? stdout : NOTHING,
+        stderr: run.stderr === 'keep' ? stderr : NOTHING,
+      }
+    })
+  }
+}

@@ -1,0 +1,34 @@
+import {ok, type Result} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
+import {isLoopbackHost} from '../../domain/shell/simulation.js'
+import {Service} from '../service.js'
+import {SimulatedHostsService} from '../shell/simulated-hosts.js'
+
+type Probed = Promise<Result<ProbeResult, Failure>>
+
+/**
+ * The only way for services to connect to a guest. With a simulator, only probes of loopback addresses use the network, and
+ * others fail with `not-supported` unless they are for a simulated guest.
+ */
+export class ProbeService extends Service {
+  async tcp(host: string, port: number, limits: ProbeLimits): Probed {
+    if (!this.isSimulated(host)) return ok(await this.pve.outside.probe.tcp(host, port, limits))
+    return this.simulate(host, `${host.includes(':') ? `[${host}]` : host}:${port}`, 'accepts connections')
+  }
+
+  async http(url: string, limits: ProbeLimits & {readonly anyCertificate: boolean}): Probed {
+    const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
+    if (!this.isSimulated(host)) return ok(await this.pve.outside.probe.http(url, limits))
+    return this.simulate(host, url, 'answers 200')
+  }
+
+  private isSimulated(host: string): boolean {
+    return this.pve.simulatesHosts && !isLoopbackHost(host)
+  }
+
+  private async simulate(host: string, label: string, success: string): Probed {
+    const answered = await this.pve.service(SimulatedHostsService).answers(host)
+    return answered.map((answers) => ({ok: answers, seen: `${label} ${answers ? success : 'does not answer'}`}))
+  }
+}

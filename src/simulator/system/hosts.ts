@@ -1,0 +1,79 @@
+import {die, type Json} from '../kernel/pve-error.js'
+import {interfaces} from '../lxc/view.js'
+import {defaultAnswer} from '../qemu/agent/default-answers.js'
+import {systemOf} from './disk.js'
+import {guestMachine, hostNameOf, nodeMachine} from './machines.js'
+import {type CommandResult, failed, InputNeeded, type Machine, NotSimulated} from './shell.js'
+
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
+
+/** Prefix of the requests that clients send instead of using SSH and the network. Proxmox VE does not have them. */
+export const HOSTS_PATH = '/simulator/'
+
+const SSH_FAILED = 255
+
+/**
+ * Answers `GET /simulator/connect` (`host`) and `POST /simulator/exec` (`host`, `command` as a JSON array, `input` in base64).
+ * Every login may use them, because SSH keys do not depend on API privileges either.
+ */
+export function answerHostRequest(
+  world: World,
+  {method, params, path}: {method: string; path: string; params: Readonly<Record<string, unknown>>},
+): Json {
+  const request = `${method} ${path.slice(HOSTS_PATH.length)}`
+  try {
+    if (request === 'GET connect') return {answers: findHost(world, String(params['host'])).isHealthy}
+    if (request === 'POST exec') return exec(world, params)
+    return die(`simulator: ${method} ${path} does not exist`)
+  } catch (error) {
+    if (error instanceof NotSimulated) return {unsupported: error.message}
+    if (error instanceof InputNeeded) return {needsInput: true}
+    throw error
+  }
+}
+
+function exec(world: World, {command, host, input}: Readonly<Record<string, unknown>>): Json {
+  const {machine} = findHost(world, String(host))
+  const words = (JSON.parse(String(command)) as string[]).map((word) => Buffer.from(word).toString('latin1'))
+  const readInput = (): string => {
+    if (typeof input !== 'string') throw new InputNeeded()
+    return Buffer.from(input, 'base64').toString('latin1')
+  }
+
+  const {exitCode, stderr, stdout}: CommandResult =
+    machine?.run(words, readInput) ??
+    failed(`ssh: connect to host ${String(host)} port 22: No route to host`, SSH_FAILED)
+  const encode = (text: string): string => Buffer.from(text, 'latin1').toString('base64')
+  return {exitCode, stdout: encode(stdout), stderr: encode(stderr)}
+}
+
+/**
+ * Finds a node or a guest by its address, or by its name with any domain. `machine` is absent if it is off.
+ * @throws NotSimulated for other hosts
+ */
+function findHost(world: World, host: string): {machine?: Machine; isHealthy: boolean} {
+  const isNamed = (name: string): boolean => host === name || host.startsWith(`${name}.`)
+  const node = [...world.store.of('nodes').values()].find(({ip, node}) => ip === host || isNamed(node))
+  if (node?.power === 'off') return {isHealthy: false}
+  if (node) return {machine: nodeMachine(world, node.node), isHealthy: true}
+  const guests = [...world.store.of('guests').values()].filter(
+    (guest) => isNamed(hostNameOf(guest)) || hasAddress(world, guest, host),
+  )
+  if (guests.length === 0) throw new NotSimulated(`connect to ${host}, which is not one of its nodes or guests`)
+  const running = guests.find(({run}) => run !== undefined && run.paused === undefined)
+  if (!running) return {isHealthy: false}
+  return {machine: guestMachine(world, running), isHealthy: systemOf(world, running.vmid).isBroken !== true}
+}
+
+/** True if a guest reports this address, or would report it if it were running. */
+function hasAddress(world: World, guest: GuestRecord, address: string): boolean {
+  const command = 'network-get-interfaces'
+  const reported =
+    guest.type === 'lxc'
+      ? interfaces(world, {...guest, run: {pid: 0, startedAt: 0, config: guest.config}})
+      : (guest.behaviour?.agent?.[command] ?? defaultAnswer(world, guest, command))
+  // The replies differ by guest type and release, but each has addresses as strings, with or without a prefix length.
+  const text = JSON.stringify(reported)
+  return text.includes(`"${address}"`) || text.includes(`"${address}/`)
+}

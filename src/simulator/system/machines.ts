@@ -1,0 +1,121 @@
+import {queueCommand} from '../ha/resources.js'
+import {listsUpdates, runAutopilotScript} from './autopilot-scripts.js'
+import {changeSystem, systemOf} from './disk.js'
+import {
+  type CommandResult,
+  failed,
+  type Input,
+  type Machine,
+  NotSimulated,
+  runScript,
+  scriptOf,
+  success,
+} from './shell.js'
+
+import type {GuestRecord} from '../kernel/state.js'
+import type {World} from '../kernel/world.js'
+
+type Program = (args: readonly string[], input: Input) => CommandResult
+type Programs = Readonly<Record<string, Program>>
+
+const OS_RELEASE = 'PRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\nID=debian\nVERSION_ID="12"\n'
+/** Exit code of `pct` for its own errors. */
+const PCT_FAILED = 255
+
+export function hostNameOf({config, type, vmid}: GuestRecord): string {
+  return String(type === 'lxc' ? (config['hostname'] ?? `CT${vmid}`) : (config['name'] ?? `vm${vmid}`))
+}
+
+/** A running guest. Its files are part of snapshots, clones and backups. */
+export function guestMachine(world: World, guest: GuestRecord): Machine {
+  const {vmid} = guest
+  const name = hostNameOf(guest)
+  const machine: Machine = {
+    run: (words, input) => runAutopilotScript(world, vmid, words) ?? runProgram(machine, name, programs, words, input),
+    readFile(path) {
+      const {files} = systemOf(world, vmid)
+      const all = {'/etc/hostname': `${name}\n`, '/etc/os-release': OS_RELEASE, ...files}
+      return new Map(Object.entries(all)).get(path)
+    },
+    writeFile(path, content) {
+      changeSystem(world, vmid, {files: {...systemOf(world, vmid).files, [path]: content}})
+    },
+  }
+  const programs: Programs = {
+    cat: (args, input) => cat(machine, args, input),
+    wc: (args, input) =>
+      args.join(' ') === '-c' ? success(`${input().length}\n`) : unsupported(['wc', ...args], name),
+    systemctl: (args) => (args[0] === 'is-active' ? success('active\n') : unsupported(['systemctl', ...args], name)),
+  }
+  return machine
+}
+
+/** A node. It has no files, so that nothing that reads them can take made-up contents for a backup. */
+export function nodeMachine(world: World, node: string): Machine {
+  const noFiles = (): never => {
+    throw new NotSimulated(`read or write files on ${node}`)
+  }
+
+  const machine: Machine = {
+    run: (words, input) => runProgram(machine, node, programs, words, input),
+    readFile: noFiles,
+    writeFile: noFiles,
+  }
+  const programs: Programs = {
+    pct([verb, vmid, separator, ...words], input) {
+      if (verb !== 'exec' || separator !== '--') return unsupported(['pct', verb ?? ''], node)
+      const guest = world.store.of('guests').get(Number(vmid))
+      if (guest?.type !== 'lxc' || guest.node !== node)
+        return failed(`Configuration file 'nodes/${node}/lxc/${vmid}.conf' does not exist`, PCT_FAILED)
+      if (!guest.run) return failed(`container '${vmid}' not running!`, PCT_FAILED)
+      return guestMachine(world, guest).run(words, input)
+    },
+    'ha-manager'(args) {
+      if (args.join(' ') === 'status') return success('quorum OK\n')
+      const [, change, target] = /^crm-command node-maintenance (enable|disable) (\S+)$/.exec(args.join(' ')) ?? []
+      if (change === undefined) return unsupported(['ha-manager', ...args], node)
+      queueCommand(world, `${change}-node-maintenance ${target}`)
+      return success()
+    },
+  }
+  return machine
+}
+
+/** Runs one of the programs that all machines have, or one of `own`. */
+function runProgram(
+  machine: Machine,
+  name: string,
+  own: Programs,
+  words: readonly string[],
+  input: Input,
+): CommandResult {
+  if (listsUpdates(words)) throw new NotSimulated(`upgrade the packages of ${name}; it only simulates apt in guests`)
+  const shell = scriptOf(words)
+  if (shell !== undefined) return runScript(machine, shell.script, shell.args, input)
+  const programs: Programs = {
+    ...own,
+    echo: (args) => success(`${args.join(' ')}\n`),
+    false: () => ({...success(), exitCode: 1}),
+    hostname: () => success(`${name}\n`),
+    sudo: (args) => machine.run(args, input),
+    true: () => success(),
+    uname: (args) => success(args.includes('-a') ? `Linux ${name} 6.1.0-28-amd64 x86_64 GNU/Linux\n` : 'Linux\n'),
+    whoami: () => success('root\n'),
+  }
+  const [path = '', ...args] = words
+  const program = path.replace(/^(?:\/usr)?\/s?bin\//, '')
+  if (Object.hasOwn(programs, program)) return programs[program]!(args, input)
+  throw new NotSimulated(`run ${program} on ${name}; it only has ${Object.keys(programs).sort().join(', ')}`)
+}
+
+function unsupported(words: readonly string[], name: string): never {
+  throw new NotSimulated(`run "${words.join(' ')}" on ${name}`)
+}
+
+function cat(machine: Machine, args: readonly string[], input: Input): CommandResult {
+  const paths = args.filter((arg) => arg !== '--')
+  if (paths.length === 0) return success(input())
+  const missing = paths.find((path) => machine.readFile(path) === undefined)
+  if (missing !== undefined) return failed(`cat: ${missing}: No such file or directory`)
+  return success(paths.map((path) => machine.readFile(path)).join(''))
+}

@@ -75,7 +75,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
 }
 
 /** File name for the saved state of a connection. Includes endpoints, trust and user, so that the state is never used for another cluster. */
-export function keyOf({endpoints, name, trust}: ContextSettings, username?: string): string {
+function keyOf({endpoints, name, trust}: ContextSettings, username?: string): string {
   const key = createHash('sha256')
     .update(JSON.stringify([endpoints, trust, ...(username === undefined ? [] : [username])]))
     .digest('hex')

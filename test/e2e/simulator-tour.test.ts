@@ -137,9 +137,14 @@ describe('a trial with the simulator', () => {
     const node = {name: 'node', type: 'host', host: 'root@127.0.0.1'}
     configure([{name: 'dns', type: 'lxc'}, node])
     expect(await output('autopilot backup run node', 8)).to.contain('the simulator cannot')
-    expect(await output('autopilot upgrade-nodes --dry-run', 8)).to.contain('the simulator cannot upgrade')
+    expect(await output('autopilot upgrade-nodes --dry-run --without-backups', 8)).to.contain(
+      'the simulator cannot upgrade',
+    )
     await cluster.stop()
     await homelab('autopilot backup run node', 3)
+    // `simulator stop` also removes the context.
+    variables = {}
+    await homelab('autopilot backup run node', 78)
   })
 
   it('refuses to copy the archive of a guest, which needs SSH', async () => {

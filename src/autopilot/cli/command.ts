@@ -223,7 +223,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     // The password is not needed, and reading it may run a command.
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
     const found = await clusterContext(this.environment, cluster, typed)
-    return found.isOk() && isSimulated(found.value, this.environment)
+    return isSimulated(found.unwrapOr(undefined), this.environment, file)
   }
 
   /** Opens the autopilot with the file that a run was started with. */

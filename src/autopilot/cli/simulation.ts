@@ -1,8 +1,8 @@
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, type Result} from 'neverthrow'
 
-import {keyOf} from '../../cli/connect.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
@@ -20,28 +20,42 @@ const HANDSHAKE_MS = 1000
 
 /**
  * True if a context belongs to a simulator, so that SSH and health checks must be simulated. The autopilot also works without its
- * cluster, so this needs no login, and a simulator is remembered for the time when it is stopped.
+ * cluster, so this needs no login.
+ * @param context undefined if there is none: `simulator stop` removes its context
+ * @param file autopilot file, for which the answer is remembered for the time when the simulator is stopped
  */
-export async function isSimulated(context: ContextSettings, environment: AppEnvironment): Promise<boolean> {
+export async function isSimulated(
+  context: ContextSettings | undefined,
+  environment: AppEnvironment,
+  file?: string,
+): Promise<boolean> {
   if (allowsRealHosts(environment.env)) return false
-  // Simulators only listen on loopback addresses, so real clusters cost no time here.
-  const endpoints = context.endpoints.filter((url) => URL.canParse(url) && isLoopbackHost(new URL(url).hostname))
-  const marker = path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.simulator`)
-  for (const endpoint of endpoints) {
-    const certificate = await probeCertificate(endpoint, {timeoutMs: HANDSHAKE_MS})
-    if (certificate.isErr()) continue
-    const isSimulator = certificate.value.subject.split(', ').includes(`O=${SIMULATOR_ORGANIZATION}`)
-    if (isSimulator) remember(marker)
-    return isSimulator
-  }
-
-  return fs.existsSync(marker)
+  const found = context && (await recognize(context))
+  if (file === undefined) return found ?? false
+  const key = createHash('sha256').update(path.resolve(environment.cwd, file)).digest('hex').slice(0, 16)
+  const marker = path.join(stateFolder(environment), 'simulated', key)
+  const remembered = fs.existsSync(marker)
+  if (found !== undefined && found !== remembered) remember(marker, found)
+  return found ?? remembered
 }
 
-function remember(marker: string): void {
+/** Reads from the certificate whether the cluster is a simulator; undefined if it is unreachable. */
+async function recognize({endpoints}: ContextSettings): Promise<boolean | undefined> {
+  // Simulators only listen on loopback addresses, so other clusters cost no time here.
+  const local = endpoints.filter((url) => URL.canParse(url) && isLoopbackHost(new URL(url).hostname))
+  for (const endpoint of local) {
+    const certificate = await probeCertificate(endpoint, {timeoutMs: HANDSHAKE_MS})
+    if (certificate.isOk()) return certificate.value.subject.split(', ').includes(`O=${SIMULATOR_ORGANIZATION}`)
+  }
+
+  return local.length === 0 ? false : undefined
+}
+
+function remember(marker: string, isSimulator: boolean): void {
   try {
     fs.mkdirSync(path.dirname(marker), {recursive: true, mode: 0o700})
-    fs.writeFileSync(marker, '', {mode: 0o600})
+    if (isSimulator) fs.writeFileSync(marker, '', {mode: 0o600})
+    else fs.rmSync(marker)
   } catch {
     // A read-only state folder must not stop a command.
   }

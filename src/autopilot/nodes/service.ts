@@ -12,6 +12,7 @@ import {blockedText} from '../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
+import {notSimulated} from '../../domain/shell/simulation.js'
 import {counted, trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -112,6 +113,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   /** Reads the state of the system through SSH, and checks that the connection leads to this node. */
   async system(node: string): Promise<Result<SystemView, Failure>> {
+    if (this.pve.simulatesHosts) return err(notSimulated('upgrade nodes'))
     const text = await this.execute(
       node,
       `uname -n && cat ${BOOT_ID} || exit 1\n(${PACKAGES['dist-upgrade'].needsRestart}) && echo restart || :`,

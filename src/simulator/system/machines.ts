@@ -31,7 +31,8 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   const {vmid} = guest
   const name = hostNameOf(guest)
   const machine: Machine = {
-    run: (words, input) => runAutopilotScript(world, vmid, words) ?? runProgram(machine, name, programs, words, input),
+    name,
+    run: (words, input) => runAutopilotScript(world, vmid, words) ?? runProgram(machine, programs, words, input),
     readFile(path) {
       const {files} = systemOf(world, vmid)
       const all = {'/etc/hostname': `${name}\n`, '/etc/os-release': OS_RELEASE, ...files}
@@ -57,7 +58,8 @@ export function nodeMachine(world: World, node: string): Machine {
   }
 
   const machine: Machine = {
-    run: (words, input) => runProgram(machine, node, programs, words, input),
+    name: node,
+    run: (words, input) => runProgram(machine, programs, words, input),
     readFile: noFiles,
     writeFile: noFiles,
   }
@@ -82,13 +84,8 @@ export function nodeMachine(world: World, node: string): Machine {
 }
 
 /** Runs one of the programs that all machines have, or one of `own`. */
-function runProgram(
-  machine: Machine,
-  name: string,
-  own: Programs,
-  words: readonly string[],
-  input: Input,
-): CommandResult {
+function runProgram(machine: Machine, own: Programs, words: readonly string[], input: Input): CommandResult {
+  const {name} = machine
   if (listsUpdates(words)) throw new NotSimulated(`upgrade the packages of ${name}; it only simulates apt in guests`)
   const shell = scriptOf(words)
   if (shell !== undefined) return runScript(machine, shell.script, shell.args, input)

@@ -16,6 +16,7 @@ export type Input = () => string
 
 /** A node or a guest. */
 export interface Machine {
+  readonly name: string
   run(words: readonly string[], input: Input): CommandResult
   /** @returns undefined if the file does not exist */
   readFile(path: string): string | undefined
@@ -30,7 +31,7 @@ type Token = {readonly word: string} | {readonly operator: string}
 /** An operator, or a word that consists of quoted, escaped and plain pieces. */
 const TOKEN = /[ \t]*(?:(&&|\|\||>>|[;|<>\n])|((?:'[^']*'|"[^"\\`]*"|\\.|[^\s'"\\;&|<>()`*?{}])+))/sy
 const PIECE = /'([^']*)'|"([^"]*)"|\\(.)|([^'"\\]+)/gs
-const MAX_SHOWN = 60
+const KEYWORD = /^(?:if|for|while|until|case)$/
 
 /**
  * Runs a script of simple commands with quotes, positional parameters, `;`, `&&`, `||`, pipes, and redirections of stdin and stdout.
@@ -40,7 +41,7 @@ const MAX_SHOWN = 60
 export function runScript(machine: Machine, script: string, args: readonly string[], input: Input): CommandResult {
   let result = success()
   let [stdout, stderr] = ['', '']
-  for (const {after, tokens} of split(tokenize(script, args), ['&&', '||', ';', '\n'])) {
+  for (const {after, tokens} of split(tokenize(script, args, machine.name), ['&&', '||', ';', '\n'])) {
     const isSkipped = after === '&&' ? result.exitCode !== 0 : after === '||' && result.exitCode === 0
     if (isSkipped || tokens.length === 0) continue
     const [first, second] = tokens.map((token) => ('word' in token ? token.word : ''))
@@ -90,10 +91,9 @@ function split(tokens: readonly Token[], operators: readonly string[]): {after?:
   return parts
 }
 
-function tokenize(script: string, args: readonly string[]): Token[] {
+function tokenize(script: string, args: readonly string[], name: string): Token[] {
   const unsupported = (): never => {
-    const [line = ''] = script.trim().split('\n')
-    throw new NotSimulated(`run this shell script: ${line.slice(0, MAX_SHOWN)}${script.length > MAX_SHOWN ? '…' : ''}`)
+    throw new NotSimulated(`run this shell script on ${name}; its shell only has simple commands`)
   }
 
   const expand = (text: string): string =>
@@ -113,6 +113,7 @@ function tokenize(script: string, args: readonly string[]): Token[] {
     const [, operator, word = ''] = pattern.exec(text) ?? unsupported()
     // `2>file` would otherwise be taken for an argument and a redirection of stdout.
     if (/^\d$/.test(word) && text[pattern.lastIndex] === '>') unsupported()
+    if (KEYWORD.test(word) && !('word' in (tokens.at(-1) ?? {}))) unsupported()
     tokens.push(operator === undefined ? {word: unquote(word)} : {operator})
   }
 

@@ -82,8 +82,7 @@ export abstract class InitCommand extends AutopilotCommand {
   /** Finds the services on hosts for `--host`. */
   protected async onHosts(file: string, hosts: readonly string[]): Promise<readonly FoundService[]> {
     const place = {file, uid: this.environment.uid}
-    const context = await loadContext(this.environment, this.globals.context, () => {})
-    const isSimulator = context.isOk() && (await isSimulated(context.value, this.environment))
+    const isSimulator = hosts.length > 0 && (await this.usesSimulator())
     const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
     const programs = this.programs.withSimulation(() => simulated)
     const found = await this.unwrap(servicesOnHosts(hosts, programs, place))
@@ -123,6 +122,12 @@ export abstract class InitCommand extends AutopilotCommand {
       await this.warning(`check the address and the settings of the app. ${again}`)
   }
 
+  /** @param file new autopilot file for the current context, for which the answer is remembered */
+  private async usesSimulator(file?: string): Promise<boolean> {
+    const context = await loadContext(this.environment, this.globals.context, () => {})
+    return isSimulated(context.unwrapOr(undefined), this.environment, file)
+  }
+
   private get programs(): Programs {
     return new Programs(programEnvironment(this.runtime.env), this.signal)
   }
@@ -135,6 +140,7 @@ export abstract class InitCommand extends AutopilotCommand {
     }
 
     this.write(file, text)
+    await this.usesSimulator(file)
     return true
   }
 

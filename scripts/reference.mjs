@@ -8,6 +8,10 @@ import {stripVTControlCharacters} from 'node:util'
 const VARIABLES = [
   ['HOMELAB_ENDPOINTS', 'URLs of the cluster, separated by commas; replaces the configuration file, e.g. in CI.'],
   ['HOMELAB_FINGERPRINT, HOMELAB_CA_FILE', 'SHA-256 fingerprint of the certificate, or the CA that signed it.'],
+  [
+    'HOMELAB_SIMULATOR_SSH',
+    'If 1, SSH and connections to guests are real even for a simulator. For tests with a stand-in for ssh.',
+  ],
   ['HOMELAB_TOKEN_ID, HOMELAB_TOKEN_SECRET', 'API token.'],
   ['HOMELAB_USER, HOMELAB_PASSWORD', 'User and password, instead of a token.'],
   ['HOMELAB_CONFIG_DIR', 'Folder of the configuration.'],

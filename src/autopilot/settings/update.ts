@@ -95,7 +95,7 @@ export interface Installer {
    */
   apply(run: string, again: boolean): Promise<Result<Applied, Failure>>
   /** How long a failing `probe` is repeated. Default: as long as health checks. */
-  readonly patienceMs?: number
+  readonly patienceMs?: number | undefined
   /** Checks whether the service can work at all, e.g. that its guest has restarted. Its health checks follow. */
   probe(): Promise<Result<void, Failure>>
 }

@@ -32,7 +32,6 @@ export class GuestUpdates extends Service implements Updater {
   private readonly found = this.pve.service(GuestService)
   private readonly inside: GuestPrograms
   private readonly installer: Installer
-  readonly patienceMs?: number
 
   constructor(
     pve: Pve,
@@ -40,7 +39,6 @@ export class GuestUpdates extends Service implements Updater {
   ) {
     super(pve)
     const {programs, service, update, waitOptions} = settings
-    if (programs.simulation() !== undefined) this.patienceMs = SIMULATED_BOOT_MS
     this.inside = new GuestPrograms(pve, settings)
     this.installer =
       update.strategy === 'plugin'
@@ -52,6 +50,10 @@ export class GuestUpdates extends Service implements Updater {
             this.clock,
             waitOptions().signal,
           )
+  }
+
+  get patienceMs(): number | undefined {
+    return this.pve.simulatesHosts ? SIMULATED_BOOT_MS : undefined
   }
 
   available(): Promise<Result<readonly AvailableUpdate[], Failure>> {

@@ -28,7 +28,7 @@ import type {Connection} from '../proxmox/connection.js'
 import type {Typed} from './ask-missing.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
-import {allowsRealHosts} from '../domain/shell/simulation.js'
+import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
 
 type Values = Record<string, unknown>
 

@@ -1,6 +1,6 @@
 import tls from 'node:tls'
 
-import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulation.js'
+import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
 

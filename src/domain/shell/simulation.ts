@@ -2,9 +2,6 @@ import type {Result} from 'neverthrow'
 import {failure, type Failure} from '../failure.js'
 import {isLoopback, parseIp} from '../text/ip-address.js'
 
-/** Organization in the certificates of simulated nodes. Clients recognize a simulator by it, however they were configured. */
-export const SIMULATOR_ORGANIZATION = 'Simulated PVE Node'
-
 /** Maximum size of the input of a simulated command, in bytes. Its encoded form must fit into one API request. */
 export const MAX_SIMULATED_INPUT = 256 * 1024
 
@@ -35,11 +32,6 @@ export interface SimulatedHosts {
    * @returns `not-supported` for a host that is not simulated
    */
   answers(host: string): Promise<Result<boolean, Failure>>
-}
-
-/** True if the environment allows real SSH and connections for a simulator. Tests with stand-in programs need this. */
-export function allowsRealHosts(env: Readonly<Record<string, string | undefined>>): boolean {
-  return env['HOMELAB_SIMULATOR_SSH'] === '1'
 }
 
 /** True for `localhost` and loopback addresses, with or without IPv6 brackets. */

@@ -1,7 +1,7 @@
 import {existsSync, mkdirSync, readFileSync, renameSync, writeFileSync} from 'node:fs'
 import {join} from 'node:path'
 
-import {SIMULATOR_ORGANIZATION} from '../../domain/shell/simulation.js'
+import {SIMULATOR_ORGANIZATION} from '../../domain/shell/simulator-identity.js'
 
 /** Key and certificate of a node in PEM, and the fingerprint for clients. */
 export interface Certificate {

@@ -204,6 +204,10 @@ export class Engine {
     return {...session, login: {kind: 'password', name: credentials.username, secret}}
   }
 
+  isSimulator(): boolean {
+    return [...this.#https.values()].some((http) => http.isSimulator)
+  }
+
   /** Closes all connections at once, so that the process can exit. */
   close(): void {
     this.#closed = true

@@ -22,6 +22,8 @@ export interface GuestUpdateSettings extends GuestAccess {
   readonly update: ProgramUpdate
 }
 
+/** A simulated guest boots within seconds, so a trial need not wait for minutes before a broken one is rolled back. */
+const SIMULATED_BOOT_MS = 30_000
 const MARK = 'homelab-'
 const SNAPSHOT = new RegExp(`^${MARK}(\\d{8}-\\d{6}-[0-9a-z]{4})$`)
 
@@ -48,6 +50,10 @@ export class GuestUpdates extends Service implements Updater {
             this.clock,
             waitOptions().signal,
           )
+  }
+
+  get patienceMs(): number | undefined {
+    return this.pve.simulatesHosts ? SIMULATED_BOOT_MS : undefined
   }
 
   available(): Promise<Result<readonly AvailableUpdate[], Failure>> {

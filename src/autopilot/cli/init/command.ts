@@ -1,4 +1,6 @@
+import {ok} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
+import {loadContext} from '../../../cli/connect.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {byVmid} from '../../../domain/guest.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
@@ -18,6 +20,7 @@ import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-
 import {AutopilotCommand} from '../command.js'
 import {programFor} from '../deploy/place.js'
 import {hasSystemd} from '../install.js'
+import {isSimulated, simulatedHosts} from '../simulation.js'
 import {sendTestMessage} from '../test-message.js'
 import type {Given, Topic} from './choices.js'
 import {newOnHosts} from './new-on-hosts.js'
@@ -83,7 +86,10 @@ export abstract class InitCommand extends AutopilotCommand {
   /** Finds the services on hosts for `--host`. */
   protected async onHosts(file: string, hosts: readonly string[]): Promise<readonly FoundService[]> {
     const place = {file, uid: this.environment.uid}
-    const found = await this.unwrap(servicesOnHosts(hosts, this.programs, place))
+    const isSimulator = hosts.length > 0 && (await this.usesSimulator())
+    const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
+    const programs = this.programs.withSimulation(() => simulated)
+    const found = await this.unwrap(servicesOnHosts(hosts, programs, place))
     for (const [host, services] of found)
       if (services.length === 0) this.note(`no virtual machines of libvirt and no Compose projects found on ${host}`)
     return [...found.values()].flat()
@@ -120,6 +126,12 @@ export abstract class InitCommand extends AutopilotCommand {
       await this.warning(`check the address and the settings of the app. ${again}`)
   }
 
+  /** @param file new autopilot file for the current context, for which the answer is remembered */
+  private async usesSimulator(file?: string): Promise<boolean> {
+    const context = await loadContext(this.environment, this.globals.context, () => {})
+    return isSimulated(context.unwrapOr(undefined), this.environment, file)
+  }
+
   private get programs(): Programs {
     return new Programs(programEnvironment(this.runtime.env), this.signal)
   }
@@ -132,6 +144,7 @@ export abstract class InitCommand extends AutopilotCommand {
     }
 
     this.write(file, text)
+    await this.usesSimulator(file)
     return true
   }
 

@@ -1,0 +1,57 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, type Result} from 'neverthrow'
+
+import {recognizeSimulator} from '../../cli/simulator/recognize.js'
+import type {ContextSettings} from '../../config/configuration.js'
+import {stateFolder, type AppEnvironment} from '../../config/locations.js'
+import type {Failure} from '../../domain/failure.js'
+import type {SimulatedHosts} from '../../domain/shell/simulation.js'
+import {allowsRealHosts} from '../../domain/shell/simulator-identity.js'
+import type {Pve} from '../../repositories/pve.js'
+import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
+
+/**
+ * True if a context belongs to a simulator, so that SSH and health checks must be simulated. The autopilot also works without its
+ * cluster, so this needs no login.
+ * @param context undefined if there is none: `simulator stop` removes its context
+ * @param file autopilot file, for which the answer is remembered for the time when the simulator is stopped
+ */
+export async function isSimulated(
+  context: ContextSettings | undefined,
+  environment: AppEnvironment,
+  file?: string,
+): Promise<boolean> {
+  if (allowsRealHosts(environment.env)) return false
+  const found = context && (await recognizeSimulator(context))
+  if (file === undefined) return found ?? false
+  const key = createHash('sha256').update(path.resolve(environment.cwd, file)).digest('hex').slice(0, 16)
+  const marker = path.join(stateFolder(environment), 'simulated', key)
+  const remembered = fs.existsSync(marker)
+  if (found !== undefined && found !== remembered) remember(marker, found)
+  return found ?? remembered
+}
+
+function remember(marker: string, isSimulator: boolean): void {
+  try {
+    fs.mkdirSync(path.dirname(marker), {recursive: true, mode: 0o700})
+    if (isSimulator) fs.writeFileSync(marker, '', {mode: 0o600})
+    else fs.rmSync(marker)
+  } catch {
+    // A read-only state folder must not stop a command.
+  }
+}
+
+/** The hosts of a simulator, which is only contacted when they are used. */
+export function simulatedHosts(cluster: () => Promise<Result<Pve, Failure>>): SimulatedHosts {
+  const use = async <T>(work: (hosts: SimulatedHosts) => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> => {
+    const pve = await cluster()
+    return pve.isErr() ? err(pve.error) : work(pve.value.service(SimulatedHostsService))
+  }
+
+  return {
+    run: (command) => use((hosts) => hosts.run(command)),
+    answers: (host) => use((hosts) => hosts.answers(host)),
+  }
+}

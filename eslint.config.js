@@ -30,7 +30,12 @@ const noTimeout = {
   message: 'Use withTimeLimit(): Node 20 may forget this one.',
   selector: 'MemberExpression[object.name="AbortSignal"][property.name="timeout"]',
 }
-const house = [noEnum, ...noModuleState, noTimeout]
+const noPlainTable = {
+  message: 'Use dictionary(): a plain object has the key "constructor".',
+  selector:
+    ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration > VariableDeclarator[init.type="ObjectExpression"] > Identifier > TSTypeAnnotation > TSTypeReference[typeName.name="Readonly"] > TSTypeParameterInstantiation > TSTypeReference[typeName.name="Record"][typeArguments.params.0.type="TSStringKeyword"]',
+}
+const house = [noEnum, ...noModuleState, noTimeout, noPlainTable]
 
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])
 const slow = {

@@ -1,6 +1,7 @@
 import {ResultAsync} from 'neverthrow'
 import tls from 'node:tls'
 
+import {dictionary} from '../domain/dictionary.js'
 import {normalizeEndpoint} from '../domain/text/fingerprint.js'
 import {failure, type Failure} from '../domain/failure.js'
 import {addressOf, dial, DialError} from './tls.js'
@@ -109,10 +110,10 @@ function asFailure(error: unknown, url: string): Failure {
   })
 }
 
-const WORDS: Readonly<Record<string, string>> = {
+const WORDS = dictionary<string>({
   dns: 'host name not found',
   refused: 'the connection was refused',
   timeout: 'timed out',
   tls: 'the server does not use TLS',
   unreachable: 'host unreachable',
-}
+})

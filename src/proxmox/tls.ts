@@ -1,5 +1,6 @@
 import tls from 'node:tls'
 
+import {dictionary} from '../domain/dictionary.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
@@ -177,7 +178,7 @@ const UNTRUSTED = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ])
 
-const REASONS: Readonly<Record<string, NotConnectedReason>> = {
+const REASONS = dictionary<NotConnectedReason>({
   EAI_AGAIN: 'dns',
   ECONNREFUSED: 'refused',
   ECONNRESET: 'reset',
@@ -192,7 +193,7 @@ const REASONS: Readonly<Record<string, NotConnectedReason>> = {
   EPIPE: 'reset',
   EPROTO: 'tls',
   ETIMEDOUT: 'timeout',
-}
+})
 
 function dialProblem(error: NodeJS.ErrnoException & {errors?: NodeJS.ErrnoException[]}): DialProblem {
   // If all addresses of a name fail, Node throws an AggregateError; use the code of the first one.

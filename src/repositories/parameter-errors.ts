@@ -1,9 +1,10 @@
+import {dictionary} from '../domain/dictionary.js'
 import {errorsByParameter} from '../proxmox/reply.js'
 
 import type {Method} from '../proxmox/request-error.js'
 import type {PveVersion} from '../schema/schema.js'
 
-const TYPES: Readonly<Record<string, string>> = {boolean: 'yes or no', integer: 'a whole number', number: 'a number'}
+const TYPES = dictionary<string>({boolean: 'yes or no', integer: 'a whole number', number: 'a number'})
 
 /** A method of the API in a certain release. */
 export interface ApiMethod {

@@ -1,3 +1,4 @@
+import {dictionary} from '../domain/dictionary.js'
 import {HIGHEST_INDEX} from '../domain/guest-config/keys.js'
 import type {NamedFormats, PropertySchema} from './schema.js'
 import {findFormat} from './formats.js'
@@ -8,7 +9,7 @@ import {schemaPattern} from './perl-regexp.js'
  * Highest index of parameters that the schema writes as `net[n]`: corosync has eight links, a node six ACME domains
  * (docs/proxmox/api.md, "Names and limits").
  */
-const MAX_INDEX: Readonly<Record<string, number>> = {...HIGHEST_INDEX, acmedomain: 5, link: 7}
+const MAX_INDEX = dictionary<number>({...HIGHEST_INDEX, acmedomain: 5, link: 7})
 
 const INDEXED_TEMPLATE = /^.+\[n\]$/
 const INDEXED_NAME = /^([a-z]+)(0|[1-9]\d{0,3})$/

@@ -1,8 +1,9 @@
+import {dictionary} from '../domain/dictionary.js'
 import {isTimeZone} from '../domain/time/zone.js'
 import {type FormatCheck, type FormatTable, matching, splitList} from './format-check.js'
 
 /** Highest index of each drive interface. */
-const DRIVES: Readonly<Record<string, number>> = {ide: 3, scsi: 30, virtio: 15, sata: 5, efidisk: 0, tpmstate: 0}
+const DRIVES = dictionary<number>({ide: 3, scsi: 30, virtio: 15, sata: 5, efidisk: 0, tpmstate: 0})
 
 function isDrive(name: string): boolean {
   const drive = /^([a-z]+)(0|[1-9]\d*)$/.exec(name)

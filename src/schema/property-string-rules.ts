@@ -1,3 +1,4 @@
+import {dictionary} from '../domain/dictionary.js'
 import type {CompiledProperties} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
 
@@ -31,8 +32,8 @@ const prune: PropertyStringRule = (values) => {
 const fleecing: PropertyStringRule = ({enabled, storage}) =>
   enabled === '1' && storage === undefined ? "'storage' parameter is required when 'enabled' is set\n" : undefined
 
-export const PROPERTY_STRING_RULES: Readonly<Record<string, PropertyStringRule>> = {
+export const PROPERTY_STRING_RULES = dictionary<PropertyStringRule>({
   'backup-fleecing': fleecing,
   'prune-backups': prune,
   'pve-vm-cpu-conf': cpu,
-}
+})

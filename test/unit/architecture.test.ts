@@ -13,6 +13,12 @@ const BROKEN: ReadonlyArray<{
   readonly rule: string
 }> = [
   {
+    what: 'a lookup table has a prototype',
+    file: 'src/domain/x.ts',
+    code: 'export const SIZES: Readonly<Record<string, number>> = {small: 1};',
+    rule: 'no-restricted-syntax',
+  },
+  {
     what: 'a command imports a repository',
     file: 'src/commands/x.ts',
     code: "import '../repositories/x.js';",

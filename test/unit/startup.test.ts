@@ -35,7 +35,7 @@ const VM_LIST = ['src/cli/main.ts', 'src/commands/proxmox/vm/list.ts']
 
 const STARTS = [
   {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 268_000, files: 3},
-  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 480_000, files: 5},
+  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 485_000, files: 5},
 ]
 
 interface Closure {

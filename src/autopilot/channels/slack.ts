@@ -1,9 +1,10 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {codeBlock} from './literal.js'
 import {post} from './post.js'
 
 const MOST_CHARACTERS = 8000
-const ESCAPES: Readonly<Record<string, string>> = {'&': '&amp;', '<': '&lt;', '>': '&gt;'}
+const ESCAPES = dictionary<string>({'&': '&amp;', '<': '&lt;', '>': '&gt;'})
 
 export const slack = channelKind({
   type: 'slack',

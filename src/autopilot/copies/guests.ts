@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
 import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -28,7 +29,7 @@ import type {FileStore} from '../settings/store.js'
 import {beginning, inFolder, write, type CopyLimits} from './folder.js'
 
 /** The compression of an archive of Proxmox VE by the end of its name. */
-const COMPRESSION: Readonly<Record<string, Compression>> = {gz: 'gzip', lzo: 'none', zst: 'zstd'}
+const COMPRESSION = dictionary<Compression>({gz: 'gzip', lzo: 'none', zst: 'zstd'})
 const UNPACK = {gz: 'gzip -d -c', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'} as const
 const REMOVAL_MS = 600_000
 /** Number of characters. Notes become a tag of restic, and have to fit into its command line. */

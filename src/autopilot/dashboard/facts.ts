@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import type {CheckedHour} from '../state/health-records.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -219,7 +220,7 @@ function failureOf({endedAt, kind, result, run, startedAt = 0, state}: ServiceSt
   return {kind, at: new Date(endedAt ?? startedAt).toISOString(), message}
 }
 
-const URGENCY: Readonly<Record<string, number>> = {down: 4, failing: 3, unreachable: 2}
+const URGENCY = dictionary<number>({down: 4, failing: 3, unreachable: 2})
 
 export function urgency(row: ServiceRow): number {
   return (needsAttention(row) ? 1 : 0) + (URGENCY[row.health ?? ''] ?? 0)

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
 import type {FileStore} from '../settings/store.js'
 import type {ServiceBackup} from '../settings/run.js'
@@ -206,7 +207,7 @@ function readingPart({file, index}: FileSample['parts'][number], host: Program['
   return {command: 'dd', args, host}
 }
 
-const ESCAPES: Readonly<Record<string, string>> = {n: '\n', t: '\t', r: '\r', a: '\x07', b: '\b', f: '\f', v: '\v'}
+const ESCAPES = dictionary<string>({n: '\n', t: '\t', r: '\r', a: '\x07', b: '\b', f: '\f', v: '\v'})
 
 function unescaped(name: string): string {
   return name.replaceAll(/\\([0-7]{3}|.)/g, (_, code: string) =>

@@ -1,4 +1,5 @@
 import {ok, ResultAsync} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -35,9 +36,9 @@ export interface GuestChanges {
 
 const READS = 8
 /** The package managers of containers by their `ostype`. */
-const PACKAGES_OF: Readonly<Record<string, PackageManager>> = {
+const PACKAGES_OF = dictionary<PackageManager>({
   ...{debian: 'apt', devuan: 'apt', ubuntu: 'apt', centos: 'dnf', fedora: 'dnf', alpine: 'apk'},
-}
+})
 
 /** Collects the guests and storages for an autopilot file. */
 export class AutopilotInventory extends Service {

@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestsCalled, topicOf, type Guest} from '../../domain/guest.js'
@@ -46,7 +47,7 @@ export function isTestGuest(
   return vmid >= first && vmid <= last && (tags.includes(TEST_TAG) || name.startsWith(TEST_PREFIX))
 }
 
-const TYPES: Readonly<Record<string, string>> = {vm: 'qemu', lxc: 'lxc'}
+const TYPES = dictionary<string>({vm: 'qemu', lxc: 'lxc'})
 
 /** True if a service in the config file selects this guest, by its VMID or else by its name. */
 export function isListedAs({name, type, vmid}: ListedService, guest: Pick<Guest, 'name' | 'type' | 'vmid'>): boolean {

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {counted, trimmedLines} from '../../domain/text/lines.js'
 
 /** What a problem is about. A service can have one of each. */
@@ -49,11 +50,11 @@ export function kindOfEvent(event: NotificationEvent): EventKind {
 }
 
 /** Names for groups of events, which can be used in the setting `on` of a channel. */
-export const EVENT_GROUPS: Readonly<Record<string, readonly NotificationEvent[]>> = {
+export const EVENT_GROUPS = dictionary<readonly NotificationEvent[]>({
   all: EVENT_NAMES,
   failure: EVENT_NAMES.filter((event) => EVENTS[event].problem),
   success: EVENT_NAMES.filter((event) => !EVENTS[event].problem),
-}
+})
 
 /** What a message says of a problem. `unstable`: it begins and ends all the time. */
 export type Phase = 'begins' | 'ends' | 'lasts' | 'unstable'

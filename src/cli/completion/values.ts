@@ -1,3 +1,5 @@
+import {dictionary} from '../../domain/dictionary.js'
+
 /** A candidate for a word, and its description. */
 export type Candidate = readonly [word: string, meaning?: string]
 
@@ -58,7 +60,7 @@ const listed =
     column(names.rows(argv), key, meaning)
 
 /** Candidates by the name of an argument or flag, or by the name of its value in the help text. */
-const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
+const VALUES = dictionary<(asked: Asked) => Answer>({
   backup: ({names}) => {
     const rows = names.rows(['proxmox', 'backup', 'list'])
     return [
@@ -88,10 +90,10 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
       .rows(['proxmox', 'task', 'list'])
       .map((row) => [text(row['upid']), `${text(row['type'])} ${text(row['id'])} ${text(row['state'])}`]),
   vm: guests(({template, type}) => type === 'qemu' && template !== 1),
-}
+})
 
 /** Candidates for placeholders in API paths. */
-const IN_PATHS: Readonly<Record<string, (asked: Asked) => Candidate[]>> = {
+const IN_PATHS = dictionary<(asked: Asked) => Candidate[]>({
   node: ofCluster('node', 'node'),
   storage: ofCluster('storage', 'storage'),
   vmid: ({names}) =>
@@ -99,7 +101,7 @@ const IN_PATHS: Readonly<Record<string, (asked: Asked) => Candidate[]>> = {
       .rows(CLUSTER)
       .filter(({vmid}) => vmid !== undefined)
       .map((row) => [text(row['vmid']), text(row['name'])]),
-}
+})
 
 const isLike = (template: readonly string[], parts: readonly string[]): boolean =>
   parts.every((part, index) => template[index] === part || template[index]?.startsWith('{') === true)

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {asYes} from '../output/human.js'
 import {Args, Flags} from '@oclif/core'
 import {NIC_MODELS} from '../../domain/device/net-spec.js'
@@ -71,7 +72,7 @@ export const containerNicFlags = {
 }
 
 /** Names of options in Proxmox VE that differ from the flags. */
-const NAMES: Readonly<Record<string, string>> = {vlan: 'tag', interface: 'name', gateway: 'gw', gateway6: 'gw6'}
+const NAMES = dictionary<string>({vlan: 'tag', interface: 'name', gateway: 'gw', gateway6: 'gw6'})
 const TEXTS = [
   ...['bridge', 'vlan', 'rate', 'mtu', 'model', 'queues'],
   ...['interface', 'ip', 'gateway', 'ip6', 'gateway6'],

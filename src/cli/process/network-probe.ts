@@ -1,16 +1,17 @@
 import type {ClientRequest, IncomingMessage} from 'node:http'
+import {dictionary} from '../../domain/dictionary.js'
 import type {NetworkProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
 
 /** Descriptions of socket errors. */
-const WORDS: Readonly<Record<string, string>> = {
+const WORDS = dictionary<string>({
   ECONNREFUSED: 'refuses connections',
   ECONNRESET: 'hung up',
   EHOSTUNREACH: 'cannot be reached',
   ENETUNREACH: 'cannot be reached',
   ENOTFOUND: 'has an unknown name',
-}
+})
 
 /** Sends network probes from this computer. Node's modules are loaded when the first probe needs them. */
 export const networkProbe: NetworkProbe = {

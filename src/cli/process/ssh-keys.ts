@@ -1,4 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {parsePublicKeys} from '../../domain/text/ssh-key.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
@@ -20,11 +21,11 @@ export interface KeyFetcher {
   readonly signal: AbortSignal
 }
 
-const HOSTS: Readonly<Record<string, (user: string) => string>> = {
+const HOSTS = dictionary<(user: string) => string>({
   gh: (user) => `https://github.com/${user}.keys`,
   gl: (user) => `https://gitlab.com/${user}.keys`,
   lp: (user) => `https://launchpad.net/~${user}/+sshkeys`,
-}
+})
 const FETCH_TIMEOUT_MS = 15_000
 const LONGEST_REPLY = 256 * 1024
 const AGENT_TIMEOUT_MS = 10_000

@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {ResultAsync} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import type {Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {StorageParameters} from '../../repositories/storage/storages.js'
@@ -11,11 +12,11 @@ import {secretInFile, secretOnStdin} from '../terminal/secret.js'
 import type {StorageFlagValues} from './flags.js'
 
 /** Options with a secret value, and the flags for the files that contain it. */
-const FILES: Readonly<Record<string, string>> = {
+const FILES = dictionary<string>({
   keyring: 'keyring-file',
   'encryption-key': 'encryption-key-file',
   'master-pubkey': 'master-pubkey-file',
-}
+})
 
 interface Terminal {
   readonly prompt: Prompt

@@ -1,5 +1,6 @@
 import {Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {BOOLEAN_OPTIONS} from '../../domain/storage/types.js'
@@ -23,11 +24,11 @@ export const setFlags = {
 
 const SECRETS = ['encryption-key', 'keyring', 'master-pubkey', 'password']
 /** Options that other flags or commands change. */
-const ELSEWHERE: Readonly<Record<string, string>> = {
+const ELSEWHERE = dictionary<string>({
   disable: 'Use storage enable or storage disable',
   content: 'Use --content a,b',
   nodes: 'Use --nodes a,b or --all-nodes',
-}
+})
 
 /** The settings in flags and `key=value` arguments; a `usage` failure if there are none, or a secret is visible. */
 export function settingsFrom(

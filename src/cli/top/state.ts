@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
@@ -116,14 +117,14 @@ export function selectedIndex(state: TopState): number {
   return Math.max(0, (keys as readonly unknown[]).indexOf(selected))
 }
 
-const VERBS: Readonly<Record<string, readonly [verb: string, ...flags: string[]]>> = {
+const VERBS = dictionary<readonly [verb: string, ...flags: string[]]>({
   s: ['start'],
   t: ['shutdown'],
   c: ['console'],
   h: ['stats', '--history'],
-}
+})
 
-const QUESTIONS: Readonly<Record<string, string>> = {t: 'Shut down', p: 'Take a snapshot of'}
+const QUESTIONS = dictionary<string>({t: 'Shut down', p: 'Take a snapshot of'})
 
 /** Handles a key: returns a new state, a command to run, or the end. */
 export function press(state: TopState, key: string): Errand | TopState | 'quit' | 'suspend' {

@@ -1,3 +1,4 @@
+import {dictionary} from '../dictionary.js'
 import {shellWord} from '../text/shell-words.js'
 import {byPath, type PathPrivileges} from './command-privileges.js'
 import type {Role, SubjectType} from './grant.js'
@@ -51,12 +52,12 @@ export function grantOf(
 }
 
 /** The privileges that have an effect below each top-level path. On other paths, all of them do. */
-const KINDS: Readonly<Record<string, RegExp>> = {
+const KINDS = dictionary<RegExp>({
   mapping: /^(Mapping|Permissions)\./,
   nodes: /^(Sys|Permissions)\./,
   sdn: /^(SDN|Permissions)\./,
   storage: /^(Datastore|Permissions)\./,
   vms: /^(VM|Permissions)\./,
-}
+})
 
 const countsOn = (path: string, privilege: string): boolean => KINDS[path.split('/')[1] ?? '']?.test(privilege) ?? true

@@ -1,3 +1,4 @@
+import {dictionary} from '../dictionary.js'
 import {defined} from '../defined.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {bootDisk, proxmoxSize, readDisk} from '../device/disks.js'
@@ -43,14 +44,14 @@ const DEFAULTS: Readonly<Record<GuestType, Config>> = {
   lxc: {memory: 512, swap: 512},
 }
 /** The names that Proxmox VE accepts for the first value of a property string. */
-const DEFAULT_KEYS: Readonly<Record<string, string>> = {
+const DEFAULT_KEYS = dictionary<string>({
   agent: 'enabled',
   cpu: 'cputype',
   machine: 'type',
   memory: 'current',
   startup: 'order',
   vga: 'type',
-}
+})
 
 /** The comparable settings of a VM. The installation medium is left out, because it is usually ejected later. */
 export function vmSettings(hardware: VmHardware, cloudInit: CloudInitSpec): Omit<RequestedSettings, 'creation'> {

@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import type {CreationDefaults} from './defaults.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {fail, type Failure} from '../failure.js'
@@ -52,12 +53,12 @@ const WINDOWS: Flavour = {...PLAIN, memoryBytes: 4 * GIB, diskBytes: 64 * GIB}
  * Linux includes VirtIO drivers. Other systems get devices that they have drivers for, and Windows 11 the firmware and TPM that
  * its setup requires.
  */
-const FLAVOURS: Readonly<Record<string, Flavour>> = {
+const FLAVOURS = dictionary<Flavour>({
   l24: {...PLAIN, ...VIRTIO},
   l26: {...PLAIN, ...VIRTIO},
   win10: WINDOWS,
   win11: {...WINDOWS, firmware: 'uefi', tpm: true},
-}
+})
 
 export function flavourOf({drivers, options}: Pick<VmHardware, 'drivers' | 'options'>): Flavour {
   const flavour = FLAVOURS[String(options['ostype'] ?? DEFAULT_OS)] ?? PLAIN

@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import type {GuestType} from '../guest.js'
 import {readOptions, type OptionGrammar} from '../text/option-grammar.js'
@@ -77,15 +78,15 @@ const CONTAINER_DISK: OptionGrammar = {
 }
 
 /** Options that a bus does not support, because they are missing in its schema. */
-const NOT_ON: Readonly<Record<string, readonly string[]>> = {
+const NOT_ON = dictionary<readonly string[]>({
   ide: ['iothread', 'queues', 'ro'],
   sata: ['iothread', 'queues', 'ro'],
   scsi: [],
   virtio: ['queues', 'ssd', 'wwn'],
-}
+})
 
 /** Number of slots of each bus (docs/proxmox/api.md, "Names and limits"). */
-export const BUS_SLOTS: Readonly<Record<string, number>> = {ide: 4, sata: 6, scsi: 31, virtio: 16}
+export const BUS_SLOTS = dictionary<number>({ide: 4, sata: 6, scsi: 31, virtio: 16})
 
 /**
  * Reads `STORAGE:SIZE`, `SIZE`, `STORAGE:VOLUME` or `STORAGE,import=VOLUME`, with options after commas. A size without unit is GiB, as Proxmox VE

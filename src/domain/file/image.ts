@@ -1,16 +1,17 @@
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import {shellWord} from '../text/shell-words.js'
 import {fail, type Failure} from '../failure.js'
 
 /** Number of hexadecimal digits of each checksum algorithm. */
-const DIGEST_LENGTHS: Readonly<Record<string, number>> = {
+const DIGEST_LENGTHS = dictionary<number>({
   md5: 32,
   sha1: 40,
   sha224: 56,
   sha256: 64,
   sha384: 96,
   sha512: 128,
-}
+})
 
 export interface Checksum {
   readonly algorithm: string
@@ -75,7 +76,7 @@ export function parseImage(text: string, checksum: Checksum | undefined): Result
  * What Proxmox VE can import (docs/proxmox/files.md, "File names"). An `.img` cloud image of a distribution is a qcow2
  * image under another name.
  */
-const EXTENSIONS: Readonly<Record<string, string>> = {img: 'qcow2', qcow2: 'qcow2', raw: 'raw', vmdk: 'vmdk'}
+const EXTENSIONS = dictionary<string>({img: 'qcow2', qcow2: 'qcow2', raw: 'raw', vmdk: 'vmdk'})
 
 /** The name of a downloaded file on the storage; undefined if Proxmox VE cannot import it. */
 export function importName(url: string, checksum?: Checksum): string | undefined {

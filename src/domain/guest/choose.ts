@@ -1,4 +1,5 @@
 import {ok, Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import {GUEST_STATUSES, type Guest} from '../guest.js'
 
@@ -36,8 +37,8 @@ type SelectorKey = (typeof SELECTOR_KEYS)[number]
 /** `-l tag=dev,status=running -l name~^db`: terms joined by comma must all hold, one of several selectors must hold. */
 export type Selector = (guest: Guest) => boolean
 
-const TYPE_WORDS: Readonly<Record<string, string>> = {vm: 'qemu', ct: 'lxc', container: 'lxc'}
-const BOOLEAN_WORDS: Readonly<Record<string, string>> = {1: 'true', yes: 'true', 0: 'false', no: 'false'}
+const TYPE_WORDS = dictionary<string>({vm: 'qemu', ct: 'lxc', container: 'lxc'})
+const BOOLEAN_WORDS = dictionary<string>({1: 'true', yes: 'true', 0: 'false', no: 'false'})
 
 function valuesOf(guest: Guest, key: SelectorKey): readonly string[] {
   switch (key) {

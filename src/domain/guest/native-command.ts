@@ -1,3 +1,4 @@
+import {dictionary} from '../dictionary.js'
 import type {GuestType} from '../guest.js'
 import {oneLine} from '../text/lines.js'
 import {Secret} from '../text/secret.js'
@@ -14,7 +15,7 @@ export interface NativeLine {
 }
 
 /** API calls below `/nodes/{node}/{type}/{vmid}` whose subcommand of `qm` and `pct` has another name. */
-const VERBS: Readonly<Record<string, string>> = {delete: 'destroy'}
+const VERBS = dictionary<string>({delete: 'destroy'})
 
 /** Options that these tools read from a file; the API takes the text itself. */
 const FROM_FILE: ReadonlySet<string> = new Set(['ssh-public-keys', 'sshkeys'])

@@ -1,3 +1,4 @@
+import {dictionary} from '../dictionary.js'
 import {defined} from '../defined.js'
 import type {Guest} from '../guest.js'
 import {formatRetention, type Retention} from '../backup/retention.js'
@@ -145,7 +146,7 @@ export function impliedUnset(desired: JobParameters): string[] {
 const LISTS: ReadonlySet<string> = new Set(['exclude', 'mailto', 'vmid'])
 const FLAGS: ReadonlySet<string> = new Set(['all', 'enabled', 'protected', 'repeat-missed'])
 /** Defaults: setting an option to its default changes nothing. */
-const DEFAULTS: Readonly<Record<string, string>> = {enabled: '1'}
+const DEFAULTS = dictionary<string>({enabled: '1'})
 
 /** An option as text, in whatever form the server returns it. */
 function optionText(key: string, value: unknown): string | undefined {

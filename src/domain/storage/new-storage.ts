@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import {normalizeFingerprint} from '../text/fingerprint.js'
 import {fail, failure, type Failure} from '../failure.js'
 import type {StorageDefinition} from './definition.js'
@@ -38,7 +39,7 @@ const HOST: Shape = {
 const LVM: Shape = {pattern: LVM_NAME, hint: 'Use the name that "vgs" or "lvs" shows on the node'}
 
 /** Valid values; Proxmox VE accepts some invalid ones, and fails later. */
-const SHAPES: Readonly<Record<string, Shape>> = {
+const SHAPES = dictionary<Shape>({
   path: DIRECTORY,
   export: ABSOLUTE,
   subdir: ABSOLUTE,
@@ -54,7 +55,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   base: {pattern: /^[a-z][\w.-]*:\S+$/i, hint: 'Use a volume id, e.g. san:0.0.1.scsi-36001405'},
   pool: {pattern: /^[\w.:/-]+$/, hint: 'Use the name of a pool or dataset, e.g. tank/vms'},
   blocksize: {pattern: /^\d+[kmg]?$/i, hint: 'Use a size, e.g. 16k'},
-}
+})
 
 /** See docs/proxmox/api.md, "Names and limits". */
 export function checkStorageName(name: string): Result<string, Failure> {

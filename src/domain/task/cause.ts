@@ -1,3 +1,4 @@
+import {dictionary} from '../dictionary.js'
 import {lockMeaning} from './locks.js'
 import {shellWord} from '../text/shell-words.js'
 import {topicOf, type GuestType} from '../guest.js'
@@ -32,7 +33,7 @@ const STORAGES = ({node}: CauseFacts): string => `homelab proxmox storage list -
 const show = (facts: CauseFacts): string | undefined => guestCommand(facts, (noun, vmid) => `${noun} show ${vmid}`)
 
 /** Explanations by `reason` of a failure. */
-const CAUSES: Readonly<Record<string, Entry>> = {
+const CAUSES = dictionary<Entry>({
   'no-quorum': {cause: 'The cluster had no quorum: too few nodes were online.', next: STATUS},
   'cluster-files-read-only': {
     cause: 'The cluster had no quorum, so its configuration could not be written.',
@@ -129,7 +130,7 @@ const CAUSES: Readonly<Record<string, Entry>> = {
         ? (show(facts) ?? NODES())
         : guestCommand(facts, (noun, vmid) => `${noun} unlock ${vmid} --dry-run`),
   },
-}
+})
 
 export function causeOf(facts: CauseFacts): TaskCause | undefined {
   const entry = CAUSES[facts.reason]

@@ -1,7 +1,8 @@
+import {dictionary} from '../dictionary.js'
 import type {TaskSummary} from './task.js'
 
 /** The operation of each lock, and what is left if it is interrupted (docs/proxmox/tasks.md, "Guest locks"). */
-const MEANINGS: Readonly<Record<string, string>> = {
+const MEANINGS = dictionary<string>({
   backup: 'a backup is running or was interrupted',
   clone: 'the guest is being cloned; if that was interrupted, it is incomplete and should be deleted',
   create: 'the guest is being created or restored; if that was interrupted, it is incomplete and should be deleted',
@@ -16,7 +17,7 @@ const MEANINGS: Readonly<Record<string, string>> = {
   'snapshot-delete': 'a snapshot is being deleted; if that was interrupted, delete it again',
   suspended: 'the VM is hibernated: resume it to remove the lock',
   suspending: 'hibernation is running or was interrupted',
-}
+})
 
 /**
  * True if a running task can be the cause of a guest's lock. A clone is locked by a task that names its source, and a backup of

@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../dictionary.js'
 import type {Checksum} from '../file/image.js'
 import {fail, type Failure} from '../failure.js'
 import {closest} from '../text/suggest.js'
@@ -40,7 +41,7 @@ const ENTERPRISE_10 = {cpu: 'x86-64-v3'} as const
  * Official images for x86-64. Debian's are the "generic" ones, because the kernel of its "genericcloud" images lacks drivers for
  * the bus of a q35 machine's cloud-init drive.
  */
-const SOURCES: Readonly<Record<string, Source>> = {
+const SOURCES = dictionary<Source>({
   'ubuntu-22.04': ubuntu('22.04', 'jammy'),
   'ubuntu-24.04': ubuntu('24.04', 'noble'),
   'ubuntu-26.04': ubuntu('26.04', 'resolute'),
@@ -56,7 +57,7 @@ const SOURCES: Readonly<Record<string, Source>> = {
   'alpine-3.23': alpine('3.23', '3.23.4'),
   'opensuse-15.6': leap('15.6', 'openSUSE-Leap-15.6'),
   'opensuse-16.0': leap('16.0', 'Leap-16.0'),
-}
+})
 
 function ubuntu(version: string, codename: string): Source {
   return {

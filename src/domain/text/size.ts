@@ -1,8 +1,9 @@
 import {ok, type Result} from 'neverthrow'
 
+import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 
-const EXPONENT: Readonly<Record<string, number>> = {'': 0, k: 1, m: 2, g: 3, t: 4, p: 5}
+const EXPONENT = dictionary<number>({'': 0, k: 1, m: 2, g: 3, t: 4, p: 5})
 const PATTERN = /^(\d+(?:\.\d+)?)\s*([kmgtp]?)((?:i?b)?)$/i
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 

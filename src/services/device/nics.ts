@@ -1,4 +1,5 @@
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {
@@ -136,13 +137,13 @@ function completed({guest, settings}: DeviceTarget, spec: NetSpec): Result<NetSp
 }
 
 /** Names of the options in messages. */
-const SAID: Readonly<Record<string, string>> = {
+const SAID = dictionary<string>({
   tag: 'vlan',
   macaddr: 'mac',
   hwaddr: 'mac',
   gw: 'gateway',
   gw6: 'gateway6',
-}
+})
 
 /** Checks and applies changes of options. If the static address is removed, so is its gateway. */
 function checkChanges(type: GuestType, before: NetSpec, changes: NicChanges): Result<NetSpec, Failure> {

@@ -1,4 +1,5 @@
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {storageOf} from '../../domain/device/disks.js'
@@ -24,11 +25,11 @@ export interface SpaceNeed {
 /** Storages that allocate the full size of a volume at once. */
 const THICK: ReadonlySet<string> = new Set(['iscsi', 'lvm'])
 
-const CONTENT_NOUNS: Readonly<Record<string, string>> = {
+const CONTENT_NOUNS = dictionary<string>({
   backup: 'backups',
   images: 'disks of VMs (images)',
   rootdir: 'disks of containers (rootdir)',
-}
+})
 
 /** Checks whether a storage can hold a new volume. */
 export class StorageCheck extends Service {

@@ -1,3 +1,5 @@
+import {dictionary} from '../../domain/dictionary.js'
+
 /** The options of each type of realm; `required` ones must be given when a realm is created. */
 export interface RealmType {
   readonly required: readonly string[]
@@ -31,7 +33,7 @@ const DIRECTORY = [
 ]
 
 /** The types an administrator can add. The two built-in realms take the common options only. */
-export const REALM_TYPES: Readonly<Record<string, RealmType>> = {
+export const REALM_TYPES = dictionary<RealmType>({
   ad: {required: ['server1', 'domain'], optional: [...DIRECTORY, ...COMMON, 'case-sensitive']},
   ldap: {required: ['server1', 'base_dn', 'user_attr'], optional: [...DIRECTORY, ...COMMON, 'case-sensitive']},
   openid: {
@@ -54,4 +56,4 @@ export const REALM_TYPES: Readonly<Record<string, RealmType>> = {
   },
   pam: {required: [], optional: COMMON},
   pve: {required: [], optional: COMMON},
-}
+})

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {backupInside} from '../guest/backup-contents.js'
 import {checkLock, checkWritable, guestLabel, setOptions, withOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
@@ -24,12 +25,12 @@ const ARCHIVE_BYTES = 28_000
 const PLAIN_ARCHIVE_BYTES = 150_000
 const COMPRESSED = 0.5
 /** Messages of compressors that run out of space. For VMs only QEMU's own message is visible. */
-const FULL: Readonly<Record<string, string>> = {
+const FULL = dictionary<string>({
   'vma.gz': 'gzip: stdout: No space left on device',
   'vma.lzo': 'lzop: No space left on device: <stdout>',
   'vma.zst': 'zstd: error 25 : Write error : No space left on device (cannot write compressed block)',
-}
-const EXTENSIONS: Readonly<Record<string, string>> = {gzip: '.gz', lzo: '.lzo', zstd: '.zst', '1': '.lzo', '0': ''}
+})
+const EXTENSIONS = dictionary<string>({gzip: '.gz', lzo: '.lzo', zstd: '.zst', '1': '.lzo', '0': ''})
 
 export interface Dump {
   readonly world: World

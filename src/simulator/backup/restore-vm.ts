@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {addUnused} from '../guest/snapshots.js'
 import {backupContents, type BackupContents} from '../guest/backup-contents.js'
 import {checkLock, checkProtection, checkVmidUnused, withOptions} from '../guest/guests.js'
@@ -26,7 +27,7 @@ import type {Task} from '../kernel/tasks.js'
 const MIB = 1024 ** 2
 const DATA_SPEED = 150 * MIB
 const HOLE_SPEED = 1024 * MIB
-const DECOMPRESS: Readonly<Record<string, string>> = {gz: 'zcat', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'}
+const DECOMPRESS = dictionary<string>({gz: 'zcat', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'})
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 

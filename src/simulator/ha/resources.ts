@@ -1,10 +1,11 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
 
 import type {GuestRecord, PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 import type {} from './records.js'
 
-const TYPES: Readonly<Record<string, GuestRecord['type']>> = {ct: 'lxc', vm: 'qemu'}
+const TYPES = dictionary<GuestRecord['type']>({ct: 'lxc', vm: 'qemu'})
 
 export interface Sid {
   readonly sid: string

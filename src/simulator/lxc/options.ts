@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {uniqueTags} from '../guest/tags.js'
 import {die} from '../kernel/pve-error.js'
 import {hasContent, storageConfig} from '../storage/volumes.js'
@@ -27,7 +28,7 @@ const NOT_OPTIONS = new Set([
   'unique',
   'vmid',
 ])
-const INDEX_LIMITS: Readonly<Record<string, number>> = {dev: 256, mp: 256, net: 32, unused: 256}
+const INDEX_LIMITS = dictionary<number>({dev: 256, mp: 256, net: 32, unused: 256})
 
 /** The options in the parameters of a call. */
 export function optionsOf(params: Params): GuestConfig {

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {type Json} from '../kernel/pve-error.js'
 import {checkInterfaces, type Interface, type Interfaces} from './interface-checks.js'
 
@@ -6,7 +7,7 @@ import type {World} from '../kernel/world.js'
 export type {Interface, Interfaces}
 
 /** Order of the types in the file. A child (`vmbr0.5`, `eth0:1`) has the type of its parent. */
-const TYPE_ORDER: Readonly<Record<string, number>> = {
+const TYPE_ORDER = dictionary<number>({
   loopback: 1,
   eth: 2,
   OVSPort: 2,
@@ -17,7 +18,7 @@ const TYPE_ORDER: Readonly<Record<string, number>> = {
   OVSBridge: 5,
   vlan: 6,
   vxlan: 6,
-}
+})
 /** Priority of the first listed interface. `lo` comes before it in the file, but is never listed. */
 const FIRST_PRIORITY = 3
 

@@ -1,5 +1,6 @@
 import {BlockList, isIPv6} from 'node:net'
 
+import {dictionary} from '../../domain/dictionary.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {sdnObjects, type SdnKind} from './sdn-state.js'
 
@@ -15,7 +16,7 @@ interface TypeOptions {
 
 const ZONE = ['nodes', 'mtu', 'dns', 'reversedns', 'dnszone', 'ipam'] as const
 
-const ZONE_OPTIONS: Readonly<Record<string, TypeOptions>> = {
+const ZONE_OPTIONS = dictionary<TypeOptions>({
   simple: {optional: [...ZONE, 'dhcp']},
   vlan: {required: ['bridge'], optional: [...ZONE, 'bridge-disable-mac-learning']},
   qinq: {required: ['tag', 'bridge'], optional: [...ZONE, 'bridge-disable-mac-learning', 'vlan-protocol']},
@@ -35,9 +36,9 @@ const ZONE_OPTIONS: Readonly<Record<string, TypeOptions>> = {
     ],
   },
   faucet: {required: ['dp-id', 'controller'], optional: [...ZONE]},
-}
+})
 
-const CONTROLLER_OPTIONS: Readonly<Record<string, TypeOptions>> = {
+const CONTROLLER_OPTIONS = dictionary<TypeOptions>({
   bgp: {
     required: ['node', 'asn'],
     optional: ['peers', 'ebgp', 'ebgp-multihop', 'loopback', 'bgp-multipath-as-path-relax'],
@@ -45,17 +46,17 @@ const CONTROLLER_OPTIONS: Readonly<Record<string, TypeOptions>> = {
   evpn: {required: ['asn'], optional: ['peers', 'fabric']},
   isis: {required: ['isis-domain', 'isis-net', 'isis-ifaces', 'node'], optional: ['loopback']},
   faucet: {optional: []},
-}
+})
 
-const IPAM_OPTIONS: Readonly<Record<string, TypeOptions>> = {
+const IPAM_OPTIONS = dictionary<TypeOptions>({
   pve: {optional: []},
   netbox: {required: ['url', 'token'], optional: ['fingerprint']},
   phpipam: {required: ['url', 'token', 'section'], optional: ['fingerprint']},
-}
+})
 
-const DNS_OPTIONS: Readonly<Record<string, TypeOptions>> = {
+const DNS_OPTIONS = dictionary<TypeOptions>({
   powerdns: {required: ['url', 'key'], optional: ['ttl', 'reversemaskv6', 'reversev6mask', 'fingerprint']},
-}
+})
 
 const OPTIONS: {readonly [kind in SdnKind]?: Readonly<Record<string, TypeOptions>>} = {
   zones: ZONE_OPTIONS,
@@ -109,12 +110,12 @@ export function checkZone(world: World, id: string, zone: PropertyRecord): void 
   }
 }
 
-const TAGS: Readonly<Record<string, {readonly name: string; readonly maximum: number}>> = {
+const TAGS = dictionary<{readonly name: string; readonly maximum: number}>({
   vlan: {name: 'vlan', maximum: 4096},
   qinq: {name: 'vlan', maximum: 4096},
   vxlan: {name: 'vxlan', maximum: 16_777_216},
   evpn: {name: 'vxlan', maximum: 16_777_216},
-}
+})
 
 /** Checks the options that the type of the zone requires of a virtual network. */
 export function checkVnet(world: World, id: string, vnet: PropertyRecord): void {

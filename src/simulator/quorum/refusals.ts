@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {splitUserid} from '../access/users.js'
 import {configTmp} from './write-refusal.js'
 
@@ -28,7 +29,7 @@ const haDomain = (prefix?: string): Refusal => ({lock: 'domain-ha', ...(prefix !
  * (`withClusterLock`). Guests check the quorum when they write their configuration. Everything else works without quorum, as on a
  * real node: network, DNS, stopping guests.
  */
-export const REFUSALS: Readonly<Record<string, Rule>> = {
+export const REFUSALS = dictionary<Rule>({
   'DELETE /access/domains/{realm}': domainsCfg('delete auth server failed'),
   'DELETE /access/groups/{groupid}': userCfg('delete group failed'),
   'DELETE /access/roles/{roleid}': userCfg('delete role failed'),
@@ -111,4 +112,4 @@ export const REFUSALS: Readonly<Record<string, Rule>> = {
   'DELETE /cluster/replication/{id}': {lock: 'file-replication_cfg'},
 
   'PUT /nodes/{node}/config': (call) => ({text: configTmp(`nodes/${call.node}/config`)}),
-}
+})

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {die, paramError, type Json} from '../kernel/pve-error.js'
 import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.js'
 import {Figures, isShared} from '../views/node-figures.js'
@@ -7,11 +8,11 @@ import {hasContent, storageOnNode} from './volumes.js'
 
 import type {World} from '../kernel/world.js'
 
-const EXTENSIONS: Readonly<Record<string, RegExp>> = {
+const EXTENSIONS = dictionary<RegExp>({
   iso: /[^/]+\.(?:iso|img)$/i,
   vztmpl: /[^/]+\.tar(?:\.(?:gz|xz|zst|bz2))?$/,
   import: /^[\w\-.+=]+\.(?:ova|qcow2|raw|vmdk)$/,
-}
+})
 
 /** A new file on a storage. */
 export interface FileTarget {

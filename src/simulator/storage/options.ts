@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {storageType} from './types.js'
 
 /** Options of storages that keep files. */
@@ -6,7 +7,7 @@ const BACKUPS = ['maxfiles', 'prune-backups', 'max-protected-backups'] as const
 const COMMON = ['content', 'nodes', 'disable', 'bwlimit'] as const
 
 /** Optional options of each type, in addition to the common ones. */
-const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
+const OPTIONAL = dictionary<readonly string[]>({
   dir: [...FILES, ...BACKUPS, 'shared', 'is_mountpoint', 'snapshot-as-volume-chain'],
   nfs: [...FILES, ...BACKUPS, 'path', 'options', 'snapshot-as-volume-chain'],
   cifs: [
@@ -56,19 +57,19 @@ const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
   iscsidirect: [],
   pbs: [...BACKUPS, 'port', 'username', 'password', 'encryption-key', 'master-pubkey', 'fingerprint', 'namespace'],
   esxi: ['shared', 'password', 'skip-cert-verification', 'port'],
-}
+})
 
 /** Options that cannot be changed later. */
 const FIXED =
   /^(?:path|server|export|share|volume|vgname|thinpool|base|pool|portal|target|datastore|iscsiprovider|blocksize|monhost|snapshot-as-volume-chain)$/
 /** Exceptions: types that allow changing one of these options. */
-const CHANGEABLE: Readonly<Record<string, readonly string[]>> = {
+const CHANGEABLE = dictionary<readonly string[]>({
   cephfs: ['monhost'],
   glusterfs: ['server'],
   lvm: ['snapshot-as-volume-chain'],
   rbd: ['monhost', 'pool'],
   zfspool: ['blocksize'],
-}
+})
 
 /** Options that are stored in separate files and never returned. */
 export const SECRET_OPTIONS: ReadonlySet<string> = new Set(['encryption-key', 'keyring', 'master-pubkey', 'password'])

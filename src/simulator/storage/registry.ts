@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
 
 /** An image in the simulated OCI registry. */
@@ -11,7 +12,7 @@ const HUB = 'docker.io'
 const MIB = 1024 ** 2
 
 /** The images of the simulated registry. */
-const IMAGES: Readonly<Record<string, RegistryImage>> = {
+const IMAGES = dictionary<RegistryImage>({
   'library/alpine': {tags: ['3.19', '3.20', '3.21', 'latest'], size: 4 * MIB},
   'library/busybox': {tags: ['1.36', '1.37', 'latest'], size: 2 * MIB},
   'library/debian': {tags: ['bookworm', 'trixie', 'latest'], size: 49 * MIB},
@@ -19,7 +20,7 @@ const IMAGES: Readonly<Record<string, RegistryImage>> = {
   'library/postgres': {tags: ['16', '17', 'latest'], size: 152 * MIB},
   'library/redis': {tags: ['7', '8', 'latest'], size: 52 * MIB},
   'library/ubuntu': {tags: ['22.04', '24.04', 'latest'], size: 29 * MIB},
-}
+})
 
 /**
  * Finds an image by its reference without a tag. Only one registry is simulated.

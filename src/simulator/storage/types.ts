@@ -1,3 +1,5 @@
+import {dictionary} from '../../domain/dictionary.js'
+
 /** How a storage keeps volumes: as files below a directory, or as named devices. */
 type Layout = 'device' | 'file'
 
@@ -41,7 +43,7 @@ const FILE_FEATURES: FeatureTable = {
 const RAW = ['raw']
 const ZFS = ['raw', 'subvol']
 
-const TYPES: Readonly<Record<string, StorageType>> = {
+const TYPES = dictionary<StorageType>({
   dir: {
     layout: 'file',
     content: [...FILE_CONTENT, 'none'],
@@ -223,7 +225,7 @@ const TYPES: Readonly<Record<string, StorageType>> = {
     required: ['server', 'username'],
     noun: 'esxi',
   },
-}
+})
 
 const UNKNOWN: StorageType = {
   layout: 'device',

@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {die} from '../kernel/pve-error.js'
 import {storageType} from './types.js'
 
@@ -20,7 +21,7 @@ export interface VolumeName {
 const IMAGE = /^(base-)?[^/\s]+\.(raw|qcow2|vmdk|subvol)$/
 const BACKUP = /\.(?:tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2|xz))?)$/
 const TEMPLATE = /\.tar(?:\.(?:gz|xz|zst|bz2))?$|\.tgz$/
-const DIRECTORIES: Readonly<Record<string, string>> = {
+const DIRECTORIES = dictionary<string>({
   images: 'images',
   rootdir: 'private',
   iso: 'template/iso',
@@ -28,7 +29,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   backup: 'dump',
   snippets: 'snippets',
   import: 'import',
-}
+})
 
 /** Splits `local:vm-100-disk-0`; undefined for paths, `none` and `cdrom`. */
 export function splitVolid(file: string): {readonly storage: string; readonly volname: string} | undefined {

@@ -1,9 +1,10 @@
+import {dictionary} from '../../domain/dictionary.js'
 import type {GuestRecord} from '../kernel/state.js'
 
 /** Options of a guest that contain a volume. */
 export const DISK_KEY = /^(?:efidisk0|ide\d+|mp\d+|rootfs|sata\d+|scsi\d+|tpmstate0|unused\d+|virtio\d+|vmstate)$/
 
-const UNITS: Readonly<Record<string, number>> = {'': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4}
+const UNITS = dictionary<number>({'': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4})
 
 /** Parses `10G`, `528K`, `1.5T` into bytes; undefined for any other text. */
 export function parseDiskSize(text: string): number | undefined {

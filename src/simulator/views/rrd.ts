@@ -1,3 +1,4 @@
+import {dictionary} from '../../domain/dictionary.js'
 import {guestLimits, guestUsage} from './guest-figures.js'
 import {PRESSURES} from './guest-status.js'
 
@@ -6,21 +7,21 @@ import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 /** Seconds between two points, and number of points, for each time frame (docs/proxmox/stale-views.md, "History"). */
-const FRAMES_9: Readonly<Record<string, readonly [number, number]>> = {
+const FRAMES_9 = dictionary<readonly [number, number]>({
   hour: [60, 60],
   day: [60, 1440],
   week: [1800, 336],
   month: [1800, 1440],
   year: [21_600, 1440],
   decade: [604_800, 570],
-}
-const FRAMES_8: Readonly<Record<string, readonly [number, number]>> = {
+})
+const FRAMES_8 = dictionary<readonly [number, number]>({
   hour: [60, 70],
   day: [1800, 70],
   week: [10_800, 70],
   month: [43_200, 70],
   year: [604_800, 70],
-}
+})
 
 /**
  * Simulates a round-robin database, with one point per step up to now. If nothing was measured (`values` returns undefined), the

@@ -1,4 +1,5 @@
 import {ok} from 'neverthrow'
+import {dictionary} from '../../../domain/dictionary.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {loadContext} from '../../../cli/connect.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -27,7 +28,7 @@ import {newOnHosts} from './new-on-hosts.js'
 import {spaceFor, type Surroundings} from './space.js'
 
 /** Questions that have no flag themselves, with that of the question after them. */
-const LEADS_TO: Readonly<Record<string, string>> = {'?guests': '--except', '?copy': '--copy-to'}
+const LEADS_TO = dictionary<string>({'?guests': '--except', '?copy': '--copy-to'})
 
 const WITHOUT_CLUSTER = 'to back up folders without Proxmox VE: homelab autopilot init --root /mnt/backups'
 

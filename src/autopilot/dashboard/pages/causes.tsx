@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import type {ServiceRow} from '../facts.js'
 import {pathOf} from './action.js'
 import {Sign, type Tone} from './parts.js'
@@ -11,7 +12,7 @@ interface Cause {
 
 const MOST_NAMES = 12
 /** What is said of backups if no problem is known. */
-const LACKS: Readonly<Record<string, string>> = {missing: 'no backup yet', stale: 'the last backup is too old'}
+const LACKS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
 /** Returns what several services suffer from: something that they all need, or the same problem. */
 export function causesOf(services: readonly ServiceRow[]): readonly Cause[] {

@@ -1,7 +1,8 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import type {ServiceRow} from '../facts.js'
 import {Ago, State, type PageClock, type Tone} from './parts.js'
 
-const TONES: Readonly<Record<string, Tone>> = {ok: 'good', stale: 'warn', unknown: 'idle'}
+const TONES = dictionary<Tone>({ok: 'good', stale: 'warn', unknown: 'idle'})
 
 /** Shows how old the newest backup of each service is, in each of its places. */
 export function CopyTable({clock, services}: {readonly services: readonly ServiceRow[]; readonly clock: PageClock}) {

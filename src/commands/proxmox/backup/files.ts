@@ -1,10 +1,11 @@
 import {Args} from '@oclif/core'
+import {dictionary} from '../../../domain/dictionary.js'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 
-const KINDS: Readonly<Record<string, string>> = {
+const KINDS = dictionary<string>({
   b: 'block device',
   c: 'character device',
   d: 'directory',
@@ -14,7 +15,7 @@ const KINDS: Readonly<Record<string, string>> = {
   p: 'pipe',
   s: 'socket',
   v: 'volume',
-}
+})
 
 export default class BackupFiles extends BackupCommand {
   static override summary = 'List the files in a backup on a Proxmox Backup Server.'

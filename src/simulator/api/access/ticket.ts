@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {userRefusal} from '../../access/authenticate.js'
 import {passwordMatches, sameText, sha256, totpMatches} from '../../access/secrets.js'
 import {isHalfTicket, makeCsrfToken, makeHalfTicket, makeTicket, ticketUser} from '../../access/tickets.js'
@@ -8,7 +9,7 @@ import type {TfaEntry} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 
 /** The privileges that the web interface needs to decide which buttons to show, by area. */
-const CAPABILITIES: Readonly<Record<string, {path: string; privileges: RegExp}>> = {
+const CAPABILITIES = dictionary<{path: string; privileges: RegExp}>({
   access: {path: '/access', privileges: /^(?:User|Group)\.|^Permissions\.Modify$/},
   dc: {path: '/', privileges: /^Sys\.(?:Audit|Modify)$|^SDN\./},
   mapping: {path: '/mapping', privileges: /^Mapping\.|^Permissions\.Modify$/},
@@ -16,7 +17,7 @@ const CAPABILITIES: Readonly<Record<string, {path: string; privileges: RegExp}>>
   sdn: {path: '/sdn', privileges: /^SDN\.|^Permissions\.Modify$/},
   storage: {path: '/storage', privileges: /^Datastore\.|^Permissions\.Modify$/},
   vms: {path: '/vms', privileges: /^VM\.|^Permissions\.Modify$/},
-}
+})
 
 export const accessTicketRoutes: Routes = {
   'GET /access/ticket': () => null,

@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
 import {PveError, type Json} from '../../kernel/pve-error.js'
 
@@ -6,12 +7,12 @@ import type {PropertyRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 
 /** The types of notification targets, with the options that are stored separately because they are secret. */
-const ENDPOINTS: Readonly<Record<string, readonly string[]>> = {
+const ENDPOINTS = dictionary<readonly string[]>({
   gotify: ['token'],
   sendmail: [],
   smtp: ['password'],
   webhook: ['secret'],
-}
+})
 
 /** Targets and matchers that exist without being configured. Deleting a modified one restores it. */
 const BUILTIN: ReadonlyMap<string, PropertyRecord> = new Map([

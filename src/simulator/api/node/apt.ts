@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest} from '../../config/sections.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 
@@ -46,7 +47,7 @@ const STANDARD: readonly Repository[] = [
     component: 'pvetest',
   },
 ]
-const INITIAL: Readonly<Record<string, number>> = {enterprise: 1}
+const INITIAL = dictionary<number>({enterprise: 1})
 
 /** Packages of Proxmox VE with their titles. */
 const PACKAGES: readonly (readonly [name: string, title: string])[] = [

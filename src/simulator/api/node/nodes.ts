@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {Figures} from '../../views/node-figures.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -5,11 +6,11 @@ import type {Json} from '../../kernel/pve-error.js'
 import type {NodeRecord} from '../../kernel/state.js'
 
 /** Kernel version of each release. */
-const KERNELS: Readonly<Record<string, string>> = {
+const KERNELS = dictionary<string>({
   '7.4': '5.15.143-1-pve',
   '8.4': '6.8.12-9-pve',
   '9.2': '6.17.4-1-pve',
-}
+})
 /** Share of the root file system that is reserved for root. */
 const RESERVED_FRACTION = 0.05
 

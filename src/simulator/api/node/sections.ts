@@ -1,9 +1,10 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {indexOf} from '../../views/index-of.js'
 
 import type {Handler, Routes} from '../../kernel/call.js'
 
 /** The sections below a path of a node, with the name of the field that entries of the index have. */
-const INDEXES: Readonly<Record<string, string>> = {
+const INDEXES = dictionary<string>({
   '/nodes/{node}': 'name',
   '/nodes/{node}/apt': 'id',
   '/nodes/{node}/capabilities': 'name',
@@ -14,7 +15,7 @@ const INDEXES: Readonly<Record<string, string>> = {
   '/nodes/{node}/certificates/acme': 'name',
   '/nodes/{node}/hardware': 'type',
   '/nodes/{node}/services/{service}': 'subdir',
-}
+})
 
 export const nodeIndexRoutes: Routes = Object.fromEntries(
   Object.entries(INDEXES).map(([template, key]): [string, Handler] => [

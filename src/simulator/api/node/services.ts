@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 
@@ -5,7 +6,7 @@ const PATH = '/nodes/{node}/services'
 const ACTION_SECONDS = 0.5
 
 /** Services of a new installation, with their systemd description. */
-const SERVICES: Readonly<Record<string, string>> = {
+const SERVICES = dictionary<string>({
   chrony: 'chrony, an NTP client/server',
   corosync: 'Corosync Cluster Engine',
   cron: 'Regular background program processing daemon',
@@ -25,7 +26,7 @@ const SERVICES: Readonly<Record<string, string>> = {
   syslog: 'syslog.service',
   'systemd-journald': 'Journal Service',
   'systemd-timesyncd': 'systemd-timesyncd.service',
-}
+})
 const NOT_INSTALLED = new Set(['syslog', 'systemd-timesyncd'])
 
 /** The services of a node. They can be stopped and started, but nothing else in the simulator depends on them. */

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {dictionary} from '../../../domain/dictionary.js'
 import {die} from '../../kernel/pve-error.js'
 
 import type {Routes} from '../../kernel/call.js'
@@ -8,7 +9,7 @@ import type {World} from '../../kernel/world.js'
 
 const PATH = '/nodes/{node}/subscription'
 const URL = 'https://www.proxmox.com/en/proxmox-virtual-environment/pricing'
-const LEVELS: Readonly<Record<string, string>> = {b: 'Basic', c: 'Community', p: 'Premium', s: 'Standard'}
+const LEVELS = dictionary<string>({b: 'Basic', c: 'Community', p: 'Premium', s: 'Standard'})
 
 /** The subscription of a node. Every key with a valid format is accepted. */
 export const nodeSubscriptionRoutes: Routes = {

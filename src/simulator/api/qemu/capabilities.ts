@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {qemuVersion} from '../../qemu/config/identity.js'
 
 import type {Routes} from '../../kernel/call.js'
@@ -18,12 +19,12 @@ const MACHINES: readonly (readonly [number, readonly string[]])[] = [
   [3, ['1', '0']],
   [2, ['12', '11', '10', '9', '8', '7', '6', '5', '4']],
 ]
-const CHANGES: Readonly<Record<string, string>> = {
+const CHANGES = dictionary<string>({
   '4.1+pve1': 'Introduction of pveX versioning, no changes.',
   '4.1+pve2': 'Increases the number of SCSI drives supported.',
   '9.2+pve1': 'Disables S3/S4 power states by default.',
   '10.0+pve1': 'Set host_mtu vNIC option even with default value for migration compat.',
-}
+})
 const VENDORS: readonly (readonly [RegExp, string])[] = [
   [/^(?:EPYC|Opteron|athlon|phenom)/, 'AuthenticAMD'],
   [/^(?:host|max|kvm|qemu|x86-64-)/, 'default'],
@@ -32,7 +33,7 @@ const VENDORS: readonly (readonly [RegExp, string])[] = [
 const LEVELS = ['x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4']
 
 /** Flags that the `cpu` option of a VM may set. */
-const VM_FLAGS: Readonly<Record<string, string>> = {
+const VM_FLAGS = dictionary<string>({
   'nested-virt': 'Nested virtualization: svm on AMD CPUs, vmx on Intel CPUs.',
   aes: 'AES instructions.',
   'amd-no-ssb': 'Tells guests that the host is not vulnerable to Spectre on AMD CPUs.',
@@ -46,7 +47,7 @@ const VM_FLAGS: Readonly<Record<string, string>> = {
   'spec-ctrl': 'Protection against Spectre on Intel CPUs.',
   ssbd: 'Protection against Speculative Store Bypass on Intel CPUs.',
   'virt-ssbd': 'Protection against Speculative Store Bypass on AMD CPUs.',
-}
+})
 /** Some of the flags that only custom CPU models may set. */
 const MODEL_FLAGS = ['avx', 'avx2', 'fpu', 'popcnt', 'sse4.1', 'sse4.2', 'svm', 'vmx']
 

@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {die, paramError, PveError} from '../../kernel/pve-error.js'
 import {volumeKey, type VolumeRecord} from '../../kernel/state.js'
 import {addressOf, checkVolumeAccess, type VolumeAddress} from '../../storage/access.js'
@@ -14,7 +15,7 @@ import type {Task} from '../../kernel/tasks.js'
 import type {World} from '../../kernel/world.js'
 
 const KIB = 1024
-const UNIT: Readonly<Record<string, number>> = {'': KIB, M: KIB ** 2, G: KIB ** 3}
+const UNIT = dictionary<number>({'': KIB, M: KIB ** 2, G: KIB ** 3})
 const ROOT = '/nodes/{node}/storage/{storage}/content'
 
 export const storageContentRoutes: Routes = {

@@ -1,8 +1,9 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import type {GuestRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 
 /** Agent commands without parameters that have their own path in the API and return `{result}`. */
-export const PLAIN_COMMANDS: Readonly<Record<string, 'GET' | 'POST'>> = {
+export const PLAIN_COMMANDS = dictionary<'GET' | 'POST'>({
   'fsfreeze-freeze': 'POST',
   'fsfreeze-status': 'POST',
   'fsfreeze-thaw': 'POST',
@@ -23,7 +24,7 @@ export const PLAIN_COMMANDS: Readonly<Record<string, 'GET' | 'POST'>> = {
   'suspend-disk': 'POST',
   'suspend-hybrid': 'POST',
   'suspend-ram': 'POST',
-}
+})
 
 /** All commands of the agent that the API uses. */
 export const AGENT_COMMANDS: readonly string[] = [

@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import type {PropertySchema} from '../../../schema/schema.js'
 import type {ParamValue} from '../../kernel/call.js'
 import type {World} from '../../kernel/world.js'
@@ -19,7 +20,7 @@ const NOT_OPTIONS = new Set([
   'vmid',
 ])
 /** Number of each indexed option. */
-const INDEX_LIMITS: Readonly<Record<string, number>> = {
+const INDEX_LIMITS = dictionary<number>({
   hostpci: 16,
   ide: 4,
   ipconfig: 32,
@@ -33,7 +34,7 @@ const INDEX_LIMITS: Readonly<Record<string, number>> = {
   usb: 14,
   virtio: 16,
   virtiofs: 10,
-}
+})
 const INTERNAL = new Set(['parent', 'runningcpu', 'runningmachine', 'vmstate', 'meta', 'digest', 'snaptime'])
 
 const CREATE = '/nodes/{node}/qemu'

@@ -1,3 +1,4 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {die} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type VolumeRecord} from '../../kernel/state.js'
 import {allocateVolume} from '../../storage/allocate.js'
@@ -25,7 +26,7 @@ const MIB = 1024 * KIB
 const GIB = 1024 * MIB
 const CLOUDINIT_BYTES = 4 * MIB
 const TPM_BYTES = 4 * MIB
-const EFI_BYTES: Readonly<Record<string, number>> = {'2m': 128 * KIB, '4m': 528 * KIB}
+const EFI_BYTES = dictionary<number>({'2m': 128 * KIB, '4m': 528 * KIB})
 /** Seconds to create an image. */
 const ALLOCATE_SECONDS = 0.1
 

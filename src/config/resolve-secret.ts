@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 
+import {dictionary} from '../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
 import {Secret} from '../domain/text/secret.js'
@@ -25,7 +26,7 @@ export function resolveSecret(source: SecretSource, environment: SecretEnvironme
       return okAsync(source.value)
 
     case 'env': {
-      const value = environment.env[source.variable] ?? ''
+      const value = dictionary(environment.env)[source.variable] ?? ''
       if (value !== '') return new ResultAsync(Promise.resolve(firstLine(Buffer.from(value), source.variable)))
       return failAsync('config-invalid', `environment variable ${source.variable} is not set`, {
         hint: 'set it, or use another source for the secret',

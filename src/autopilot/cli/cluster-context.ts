@@ -125,6 +125,22 @@ export async function clusterMismatch(
   return real && {configured: `the simulator (${configured})`, other: `context "${real.name}"`, context: real.name}
 }
 
+/**
+ * Returns the name of the simulator that a config file is used with; undefined for a real cluster. Reads no secrets. Fails if
+ * there is no such context.
+ * @param typed name of the context given by `--context`
+ */
+export async function simulatorOf(
+  environment: AppEnvironment,
+  settings: Pick<AutopilotSettings, 'context' | 'file' | 'login'>,
+  typed: string | undefined,
+): Promise<Result<string | undefined, Failure>> {
+  const {login} = settings
+  const withoutPassword = {...settings, ...(login && {login: {endpoints: login.endpoints}})}
+  const context = await clusterContext(environment, withoutPassword, typed)
+  return context.map((found) => (isSimulator(environment, found) ? found.name : undefined))
+}
+
 function isSimulator(
   environment: AppEnvironment,
   {endpoints, name}: Pick<ContextSettings, 'endpoints' | 'name'>,

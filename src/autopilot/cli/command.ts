@@ -29,9 +29,10 @@ import {newServiceName} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {Database} from '../state/database.js'
 import {HealthRecords} from '../state/health-records.js'
+import {trackTrial} from '../state/trial.js'
 import {loadSqlite} from '../state/sqlite.js'
 import {AutopilotState} from '../state/state.js'
-import {clusterContext} from './cluster-context.js'
+import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 
 export const autopilotFlags = {
@@ -178,6 +179,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
+    const simulator = await simulatorOf(this.environment, settings, this.globals.context)
+    if (simulator.isOk()) trackTrial(database, settings, simulator.value, timing.now())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,

@@ -106,6 +106,7 @@ const MIGRATIONS = [
   `alter table steps add column phases text;`,
   `create table guests (file text not null, service text not null, guest text not null, primary key (file, service)) strict;`,
   `create table daemons (holder text not null, file text not null, primary key (holder, file)) strict;`,
+  `create table trials (file text primary key, simulator text not null, since integer not null) strict;`,
 ]
 
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {isAlias, isMap, isNode, isPair, isScalar, LineCounter, parseAllDocuments, visit, type Document} from 'yaml'
+import {isAlias, isMap, isNode, isPair, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document} from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
 import type {$ZodIssue} from 'zod/v4/core'
 
@@ -119,10 +119,23 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
       if (ancestors.includes(target)) return report('has an alias inside its own anchor', 'remove the alias')
       if (role === 'key' && !isScalar(target))
         return report('has a list or a map as a key', 'use a name, or quote the text')
+      // Node throws if a path, an argument or a variable contains one.
+      if (isScalar(target) && String(target.value).includes('\0'))
+        return report('has a null character', 'remove it, or use single quotes to keep a backslash')
+      const parent = ancestors.at(-1)
+      if (role === 'value' && isPair(parent) && isMergeKey(parent.key) && !isMergeable(target, document))
+        return report('merges something that is not a map', 'use a map or an alias of a map after <<')
       return undefined
     },
   })
   return problems
+}
+
+const isMergeKey = (key: unknown): boolean => isScalar(key) && typeof key.value === 'symbol'
+
+function isMergeable(node: unknown, document: Document): boolean {
+  const sources: readonly unknown[] = isSeq(node) ? node.items : [node]
+  return sources.every((source) => isMap(isAlias(source) ? source.resolve(document) : source))
 }
 
 function valuesIn(

@@ -55,6 +55,21 @@ describe('autopilot init with a config file for another cluster', () => {
     expect((await init()).stderr, 'no offer to switch back').to.equal('')
   })
 
+  it('forgets the backups, runs and health of simulated guests after the switch', async () => {
+    const autopilot = (...words: string[]) =>
+      runCommand(['autopilot', ...words, '--json'], {configDir: folder.path}).then(({stdout}) => JSON.parse(stdout))
+    folder.write('state/simulators/trial/instance.json', '{}')
+    await autopilot('backup', 'run', 'db', '--poll-interval', '10ms')
+    await autopilot('check', 'db')
+    expect(await autopilot('status', 'db')).to.include({backup: 'ok', health: 'up'})
+    await logIn('home', real)
+    await init('--replace')
+    expect(await autopilot('runs')).to.deep.equal([])
+    expect(await autopilot('status', 'db'))
+      .to.include({backup: 'missing'})
+      .and.not.to.have.property('health')
+  })
+
   it('refuses to update the file from the cluster of --context', async () => {
     await logIn('home', real)
     const {exitCode, stderr} = await init('--context', 'home')

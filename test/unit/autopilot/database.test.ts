@@ -33,6 +33,7 @@ describe('the state database', () => {
           'table mutes',
           'table guests',
           'table daemons',
+          'table trials',
         ])
           database.run(`drop ${what}`)
         for (const name of ['phase', 'cause', 'subject', 'seen', 'is_doubtful'])

@@ -53,6 +53,8 @@ describe('mistakes in the autopilot configuration', () => {
     'a map that merges itself': 'backup: &a {<<: *a}',
     'an alias without an anchor': 'except: [*test]',
     'a list as a key': '[a]: 1',
+    'a merge of something that is not a map': 'backup: {<<: 3}',
+    'a null character': String.raw`backup: {root: "/mnt/a\0b"}`,
     'very deep nesting': `except: ${'['.repeat(500)}${']'.repeat(500)}`,
     'a schedule named like a built-in property': 'backup: {schedule: constructor}',
   })) {

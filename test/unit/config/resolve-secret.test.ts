@@ -66,7 +66,8 @@ describe('resolving a secret', () => {
   })
 
   it('says which variable is not set', async () => {
-    expect((await failure({kind: 'env', variable: 'NOPE'})).message).to.include('NOPE')
+    for (const variable of ['NOPE', 'constructor'])
+      expect((await failure({kind: 'env', variable})).message).to.include(variable)
   })
 
   it('tells nothing of what a failing command said', async () => {

@@ -1,0 +1,66 @@
+import {isGuestService} from '../services/list.js'
+import type {AutopilotSettings} from '../settings/settings.js'
+import type {Database} from './database.js'
+
+const IN_NAMES = 'in (select value from json_each(?))'
+const EXISTS = "not json_extract(guest, '$.isGone')"
+
+/**
+ * Records which simulator a config file is used with, and deletes the records of that trial when the file is used with another
+ * cluster. Records are stored by service name, so a real guest would otherwise inherit the backups, restore tests and unfinished
+ * runs of a simulated guest with the same name.
+ * @param simulator name of the simulator; undefined for a real cluster
+ * @param now ms since 1970
+ */
+export function trackTrial(
+  database: Database,
+  settings: Pick<AutopilotSettings, 'file' | 'services'>,
+  simulator: string | undefined,
+  now: number,
+): void {
+  const {file} = settings
+  const recorded = () => database.get('select simulator, since from trials where file = ?', file)
+  if (recorded()?.['simulator'] === simulator) return
+  database.transaction(() => {
+    // Another process may have been faster.
+    const trial = recorded()
+    if (trial?.['simulator'] === simulator) return
+    if (trial !== undefined) forgetTrial(database, settings, Number(trial['since']))
+    database.run('delete from trials where file = ?', file)
+    if (simulator !== undefined) database.run('insert into trials values (?, ?, ?)', file, simulator, now)
+  })
+}
+
+function forgetTrial(
+  database: Database,
+  {file, services}: Pick<AutopilotSettings, 'file' | 'services'>,
+  since: number,
+): void {
+  const column = (sql: string, ...values: readonly (number | string)[]): string[] =>
+    database.all(sql, ...values).map((row) => String(row['value']))
+  const runs = JSON.stringify(column('select id as value from runs where file = ? and started_at >= ?', file, since))
+  // Services on hosts are real even during a trial.
+  const real = new Set([
+    ...services.filter((service) => !isGuestService(service)).map(({name}) => name),
+    ...column('select service as value from places'),
+  ])
+  const simulated = [
+    ...column(`select service as value from guests where file = ? and ${EXISTS}`, file),
+    ...column(`select service as value from steps where run ${IN_NAMES}`, runs),
+  ].filter((name) => !real.has(name.replace(/@.*/, '')))
+  const names = JSON.stringify(simulated)
+
+  for (const table of ['steps', 'backups'])
+    database.run(`delete from ${table} where run ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
+  database.run(`delete from runs where id ${IN_NAMES} and id not in (select run from steps)`, runs)
+  for (const table of ['looks', 'updates']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
+  database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)
+  database.run(`delete from subjects where name ${IN_NAMES} and file = ?`, names, file)
+  database.run(`delete from outbox where service ${IN_NAMES} and created_at >= ? and sent_at is null`, names, since)
+
+  const health = `select id from health where kind = 'service' and key ${IN_NAMES}`
+  for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
+  database.run(`delete from health where id in (${health})`, names)
+  // Deleted guests stay for as long as they have backups, which are then from before the trial.
+  database.run(`delete from guests where file = ? and ${EXISTS}`, file)
+}

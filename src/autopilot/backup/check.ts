@@ -292,7 +292,8 @@ export function stateOf({counts, isDamaged, trust}: ServiceBackup): BackupState 
   return counts === false ? 'unverified' : trust === 'unsigned' ? 'unknown' : 'verified'
 }
 
-function originOf({host: at}: ServiceSettings, {computer, host, trust}: ServiceBackup): string {
+function originOf({host: at}: ServiceSettings, {computer, host, isOfOtherGuest, trust}: ServiceBackup): string {
+  if (isOfOtherGuest) return 'another guest with the same VMID'
   const isHere = host === undefined || host === addressOf(at)
   if (isHere && trust === 'signed') return 'another autopilot file'
   if (isHere && computer === os.hostname()) return 'an unknown computer'

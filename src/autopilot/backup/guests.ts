@@ -41,6 +41,7 @@ export class GuestBackups extends Service implements BackupStore {
   /**
    * @param isCopy ignore the storage that a service has for its backups
    * @param copiesOf returns the storages that have only copies of a service
+   * @param isOwnRun true if a run is recorded in this state database
    */
   constructor(
     pve: Pve,
@@ -48,6 +49,7 @@ export class GuestBackups extends Service implements BackupStore {
     private readonly waitOptions: () => WaitOptions,
     private readonly isCopy = false,
     private readonly copiesOf: (service: ServiceSettings) => readonly string[] = () => [],
+    private readonly isOwnRun: (run: string) => boolean = () => true,
   ) {
     super(pve)
   }
@@ -110,7 +112,11 @@ export class GuestBackups extends Service implements BackupStore {
   }
 
   async list(service: ServiceSettings): Promise<Result<ServiceBackup[], Failure>> {
-    return (await this.volumes(service)).map((volumes) => volumes.flatMap((volume) => marked(service, volume)))
+    const volumes = await this.volumes(service)
+    if (volumes.isErr()) return err(volumes.error)
+    const foreign = await this.ofOtherGuests(service, volumes.value)
+    const backups = volumes.value.flatMap((volume) => marked(service, volume))
+    return ok(backups.map((backup) => (foreign.has(backup.id) ? {...backup, isOfOtherGuest: true} : backup)))
   }
 
   async others(service: ServiceSettings): Promise<Result<OtherBackup[], Failure>> {
@@ -172,6 +178,32 @@ export class GuestBackups extends Service implements BackupStore {
     }
 
     return ok(undefined)
+  }
+
+  /**
+   * Returns the ids of backups that another server has made of its own guest with the same VMID and name. Each takes a request,
+   * so the search ends at the newest backup that is not known to be foreign.
+   * @param volumes newest first
+   */
+  private async ofOtherGuests(service: ServiceSettings, volumes: readonly Backup[]): Promise<ReadonlySet<string>> {
+    const foreign = new Set<string>()
+    for (const {node, notes, volume} of volumes) {
+      const run = runIn(notes, service.name)
+      if (run === undefined) continue
+      if (this.isOwnRun(run)) break
+      const guest = await this.guest(service)
+      if (guest.isErr()) break
+      const configs = await ResultAsync.combine([
+        this.guests.config(guest.value),
+        this.pve.repository(BackupRepository).config(node, volume),
+      ] as const)
+      if (configs.isErr()) break
+      const [current, saved] = configs.value
+      if (isSameGuest(guest.value.type, current, parseSavedConfig(saved).values)) break
+      foreign.add(volume)
+    }
+
+    return foreign
   }
 
   /** Proxmox VE gives the VMID of a deleted guest to the next new one, whose backups must not take the place of the old ones. */

@@ -73,13 +73,11 @@ export function placeOfFiles(
 
 /**
  * True if a backup in the place of a service belongs to another one with the same name. Guests are the same for all computers, so
- * their backups are never foreign.
+ * only the backup of another guest is foreign.
  */
 export function isForeign(autopilot: Known, service: ServiceSettings, backup: ServiceBackup): boolean {
-  return (
-    !isGuestService(service) &&
-    (autopilot.state.isForeign(service, backup) || isOfOtherFile(autopilot, service, backup))
-  )
+  if (isGuestService(service)) return backup.isOfOtherGuest === true
+  return autopilot.state.isForeign(service, backup) || isOfOtherFile(autopilot, service, backup)
 }
 
 type Known = Pick<Autopilot, 'settings' | 'state'>

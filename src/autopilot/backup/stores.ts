@@ -91,8 +91,10 @@ export class BackupStores {
 
   private async guests(backup: BackupSettings, isCopy = false): Promise<Result<BackupStore, Failure>> {
     const waitOptions = () => this.autopilot.installation.waitOptions(GUEST_TIMEOUT_MS)
+    const isOwnRun = (run: string): boolean => this.autopilot.state.runs(1, run).length > 0
     return (await this.autopilot.cluster()).map(
-      (pve) => new GuestBackups(pve, backup, waitOptions, isCopy, (service) => this.storagesOfCopies(service)),
+      (pve) =>
+        new GuestBackups(pve, backup, waitOptions, isCopy, (service) => this.storagesOfCopies(service), isOwnRun),
     )
   }
 

@@ -23,6 +23,7 @@ import {loadAutopilot, type AutopilotOptions} from '../file/load.js'
 import {AllGuests} from '../hosts/all-guests.js'
 import {Programs} from '../programs/program.js'
 import type {RunResult} from '../runs/service-runs.js'
+import {isGuestService} from '../services/list.js'
 import {unlistedGuests} from '../services/unlisted.js'
 import {copyTargets, type CopyTarget} from '../settings/copy.js'
 import {newServiceName} from '../settings/known-guest.js'
@@ -180,7 +181,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
-    if (simulator.isOk()) trackTrial(database, settings, simulator.value, timing.now())
+    const onHosts = settings.services.filter((service) => !isGuestService(service)).map(({name}) => name)
+    if (simulator.isOk()) trackTrial(database, {file: settings.file, onHosts}, simulator.value, timing.now())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,

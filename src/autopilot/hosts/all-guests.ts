@@ -42,13 +42,27 @@ export class AllGuests {
     const found = await inventory.current({})
     if (found.isErr()) return err(found.error)
     const {restoreTests} = this.autopilot.settings
-    const guests = found.value.guests.filter((guest) => !isTestGuest(guest, restoreTests.vmids)).sort(byVmid)
+    const guests = this.withTemplates(
+      found.value.guests.filter((guest) => !isTestGuest(guest, restoreTests.vmids)).sort(byVmid),
+    )
     const seen = await this.identified(pve, guests, before)
     // A guest may be missing only because this login may not see it, or because it is just being migrated.
     const missing = before.filter((one) => !one.isGone && !guests.some(({vmid}) => vmid === one.vmid))
     const deleted = new Set<number>()
     for (const {vmid} of missing) if ((await inventory.isFree(vmid)).unwrapOr(false)) deleted.add(vmid)
     return ok(nextGuests(before, seen, this.autopilot.settings.guests?.listed ?? [], (vmid) => deleted.has(vmid)))
+  }
+
+  /** The cluster does not report which guests of an offline node are templates, so that is remembered. */
+  private withTemplates(guests: readonly Guest[]): readonly Guest[] {
+    const {settings, state} = this.autopilot
+    const before = state.templates(settings.file)
+    const completed = guests.map((guest) =>
+      isNameUnknown(guest) && before.includes(guest.vmid) ? {...guest, template: true} : guest,
+    )
+    const templates = completed.filter(({template}) => template).map(({vmid}) => vmid)
+    if (!isDeepStrictEqual(templates, before)) state.setTemplates(settings.file, templates)
+    return completed
   }
 
   /** Adds the identities of guests that are new, have another name, or have no name by which to recognize them. */

@@ -28,6 +28,8 @@ export interface ServiceBackup {
   readonly checksum?: string
   /** What the signature of this computer says. Only for files. */
   readonly trust?: 'changed' | 'signed' | 'unsigned'
+  /** Set if the backup is of another guest with the same VMID, e.g. of another server on shared storage. */
+  readonly isOfOtherGuest?: true
   /** Time in ms since 1970, by the clock of the server that stores the backup. */
   readonly time: number
   /** Size of the contents, before compression if possible; 0 if unknown. */

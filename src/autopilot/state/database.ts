@@ -106,7 +106,8 @@ const MIGRATIONS = [
   `alter table steps add column phases text;`,
   `create table guests (file text not null, service text not null, guest text not null, primary key (file, service)) strict;`,
   `create table daemons (holder text not null, file text not null, primary key (holder, file)) strict;`,
-  `create table trials (file text primary key, simulator text not null, since integer not null) strict;`,
+  `create table trials (file text primary key, simulator text not null, since integer not null) strict;
+   create table templates (file text primary key, vmids text not null) strict;`,
 ]
 
 const HOUR_MS = 3_600_000

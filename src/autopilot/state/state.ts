@@ -498,6 +498,16 @@ export class AutopilotState {
     })
   }
 
+  /** Returns the VMIDs that were templates at the last refresh for a config file. */
+  templates(file: string): number[] {
+    const row = this.database.get('select vmids from templates where file = ?', file)
+    return JSON.parse(String(row?.['vmids'] ?? '[]')) as number[]
+  }
+
+  setTemplates(file: string, vmids: readonly number[]): void {
+    this.database.run('insert or replace into templates values (?, ?)', file, JSON.stringify(vmids))
+  }
+
   /** Records that this process is a daemon for a config file, and removes the records of daemons that have crashed. */
   addDaemon(file: string): void {
     this.transaction(() => {

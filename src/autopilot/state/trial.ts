@@ -1,9 +1,13 @@
-import {isGuestService} from '../services/list.js'
-import type {AutopilotSettings} from '../settings/settings.js'
 import type {Database} from './database.js'
 
 const IN_NAMES = 'in (select value from json_each(?))'
 const EXISTS = "not json_extract(guest, '$.isGone')"
+
+interface ConfigFile {
+  readonly file: string
+  /** Names of the services that are not guests. They are real even during a trial. */
+  readonly onHosts: readonly string[]
+}
 
 /**
  * Records which simulator a config file is used with, and deletes the records of that trial when the file is used with another
@@ -12,12 +16,7 @@ const EXISTS = "not json_extract(guest, '$.isGone')"
  * @param simulator name of the simulator; undefined for a real cluster
  * @param now ms since 1970
  */
-export function trackTrial(
-  database: Database,
-  settings: Pick<AutopilotSettings, 'file' | 'services'>,
-  simulator: string | undefined,
-  now: number,
-): void {
+export function trackTrial(database: Database, settings: ConfigFile, simulator: string | undefined, now: number): void {
   const {file} = settings
   const recorded = () => database.get('select simulator, since from trials where file = ?', file)
   if (recorded()?.['simulator'] === simulator) return
@@ -31,19 +30,11 @@ export function trackTrial(
   })
 }
 
-function forgetTrial(
-  database: Database,
-  {file, services}: Pick<AutopilotSettings, 'file' | 'services'>,
-  since: number,
-): void {
+function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: number): void {
   const column = (sql: string, ...values: readonly (number | string)[]): string[] =>
     database.all(sql, ...values).map((row) => String(row['value']))
   const runs = JSON.stringify(column('select id as value from runs where file = ? and started_at >= ?', file, since))
-  // Services on hosts are real even during a trial.
-  const real = new Set([
-    ...services.filter((service) => !isGuestService(service)).map(({name}) => name),
-    ...column('select service as value from places'),
-  ])
+  const real = new Set([...onHosts, ...column('select service as value from places')])
   const simulated = [
     ...column(`select service as value from guests where file = ? and ${EXISTS}`, file),
     ...column(`select service as value from steps where run ${IN_NAMES}`, runs),
@@ -61,6 +52,7 @@ function forgetTrial(
   const health = `select id from health where kind = 'service' and key ${IN_NAMES}`
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
+  database.run('delete from templates where file = ?', file)
   // Deleted guests stay for as long as they have backups, which are then from before the trial.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

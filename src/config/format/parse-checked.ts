@@ -1,5 +1,16 @@
 import {err, ok, type Result} from 'neverthrow'
-import {isAlias, isMap, isNode, isPair, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document} from 'yaml'
+import {
+  isAlias,
+  isMap,
+  isNode,
+  isPair,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseAllDocuments,
+  visit,
+  type Document,
+} from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
 import type {$ZodIssue} from 'zod/v4/core'
 

@@ -55,6 +55,27 @@ describe('an autopilot file with all guests', () => {
     return (result as {id: string}[]).map(({id}) => id)
   }
 
+  it('does not take a template for a guest while its node is offline', async () => {
+    const before = [...(await status()).keys()]
+    await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
+    expect([...(await status()).keys()]).to.have.members(before)
+  })
+
+  it("does not count the backup that another server's autopilot has made of its guest with the same VMID and name", async () => {
+    const forgetRuns = () => fs.rmSync(path.join(home, 'state/autopilot'), {recursive: true})
+    await homelab('autopilot', 'backup', 'run', 'git')
+    forgetRuns()
+    expect((await status()).get('git')).to.include({backup: 'ok'})
+
+    forgetRuns()
+    const guests = cluster.simulator.world.store.of('guests')
+    const smbios1 = 'uuid=11111111-2222-4333-8444-555555555555'
+    guests.update(101, {config: {...guests.get(101)!.config, smbios1, net0: 'virtio=BC:24:11:AA:BB:CC,bridge=vmbr0'}})
+    expect((await status()).get('git')).to.include({backup: 'missing'})
+    const {result} = await homelab('autopilot', 'backup', 'list', 'git')
+    expect((result as {from: string}[]).map(({from}) => from)).to.deep.equal(['another guest with the same VMID'])
+  })
+
   it('includes new ones, leaves out templates and exceptions, and keeps the settings of those that are listed', async () => {
     write({except: ['scratch', 201, 'tag=dev'], services: [{name: 'names', type: 'lxc', vmid: 200, backup: false}]})
     expect([...(await status()).values()].map(({backup, name}) => `${name} ${backup}`)).to.have.members([
@@ -133,6 +154,8 @@ describe('an autopilot file with all guests', () => {
   it('backs up two guests that have the name of a listed service from the start, and fails that service', async () => {
     write({services: [{name: 'db', type: 'vm'}]})
     await homelab('proxmox', 'api', 'put', '/nodes/pve2/qemu/101/config', '-d', 'name=db')
+    // Otherwise the list of the cluster may still have the former name.
+    cluster.simulator.sendUpdates()
     expect(await backUp()).to.include.members(['db failed', 'db-100 ok', 'db-101 ok'])
   })
 

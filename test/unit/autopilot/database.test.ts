@@ -34,6 +34,7 @@ describe('the state database', () => {
           'table guests',
           'table daemons',
           'table trials',
+          'table templates',
         ])
           database.run(`drop ${what}`)
         for (const name of ['phase', 'cause', 'subject', 'seen', 'is_doubtful'])

@@ -31,10 +31,11 @@ import {newServiceName} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {Database} from '../state/database.js'
 import {HealthRecords} from '../state/health-records.js'
+import {trackTrial} from '../state/trial.js'
 import {loadSqlite} from '../state/sqlite.js'
 import {AutopilotState} from '../state/state.js'
-import {clusterContext} from './cluster-context.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
+import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 
 export const autopilotFlags = {
@@ -186,6 +187,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
+    const simulator = await simulatorOf(this.environment, settings, this.globals.context)
+    const onHosts = settings.services.filter((service) => !isGuestService(service)).map(({name}) => name)
+    if (simulator.isOk()) trackTrial(database, {file: settings.file, onHosts}, simulator.value, timing.now())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,

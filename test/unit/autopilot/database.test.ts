@@ -33,6 +33,8 @@ describe('the state database', () => {
           'table mutes',
           'table guests',
           'table daemons',
+          'table trials',
+          'table templates',
         ])
           database.run(`drop ${what}`)
         for (const name of ['phase', 'cause', 'subject', 'seen', 'is_doubtful'])

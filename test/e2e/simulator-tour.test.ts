@@ -111,6 +111,12 @@ describe('a trial with the simulator', () => {
     expect(await output('lxc list')).not.to.contain('test-dns')
   })
 
+  it('says that a container is stopped, instead of suggesting ssh to its node', async () => {
+    await homelab('autopilot init --yes --updates apply')
+    const text = await output('autopilot update playground --check', 6)
+    expect(text).to.contain('is not running').and.to.contain('lxc start playground').and.not.to.contain('ssh')
+  })
+
   it('updates a VM and rolls it back, with the health checks of its simulated address', async () => {
     const checks = [
       {type: 'ping', host: '10.0.0.101'},
@@ -151,5 +157,6 @@ describe('a trial with the simulator', () => {
     const copies = [{name: 'usb', root: path.join(home, 'usb')}]
     configure([{name: 'dns', type: 'lxc'}], {backup: {storage: 'nas', copies}})
     expect(await output('autopilot backup run dns')).to.contain('the simulator cannot transfer data')
+    expect(await output('autopilot backup copy dns', 8)).to.contain('the simulator cannot transfer data')
   })
 })

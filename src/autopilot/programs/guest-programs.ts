@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {containerNotRunning} from '../../domain/shell/container-not-running.js'
 import type {SshSettings, SshTarget} from '../../domain/shell/ssh-command.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Autopilot} from '../autopilot.js'
@@ -68,12 +69,17 @@ export class GuestPrograms extends Service {
     return first === undefined ? ok(undefined) : err(first)
   }
 
-  private async inContainer({node, vmid}: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
+  private async inContainer(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
+    const {node, vmid} = guest
     const {programs, ssh} = this.access
     const target = await new NodeSshService(this.pve, ssh).target(node)
     if (target.isErr()) return err(target.error)
     const program = asRoot(target.value, ['pct', 'exec', String(vmid), '--', ...words])
-    return programs.run(program, {mostBytes: MOST_BYTES})
+    const result = await programs.run(program, {mostBytes: MOST_BYTES})
+    if (result.isOk() || result.error.kind !== 'unreachable') return result
+    // For a stopped container, pct exits with the code that ssh uses for a failed connection.
+    const status = await this.guests.status(guest).unwrapOr(undefined)
+    return status === 'stopped' ? err(containerNotRunning({...guest, status})) : result
   }
 }
 

@@ -1,7 +1,7 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, type Guest} from '../../domain/guest.js'
+import type {Guest} from '../../domain/guest.js'
+import {containerNotRunning} from '../../domain/shell/container-not-running.js'
 import {containerLine, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
 import type {ProcessEnd, ProcessPlan} from '../process/run.js'
 import type {Ssh} from './ssh.js'
@@ -28,7 +28,7 @@ export function runInContainer(
   target: SshTarget & {readonly user: string},
   {command, ...options}: ContainerRun,
 ): ResultAsync<ProcessEnd, Failure> {
-  if (container.status !== 'running' && container.status !== 'unknown') return errAsync(notRunning(container))
+  if (container.status !== 'running' && container.status !== 'unknown') return errAsync(containerNotRunning(container))
   const line = containerLine(container.vmid, command, target.user)
   return ssh
     .run(target, {line, ...options})
@@ -38,14 +38,6 @@ export function runInContainer(
 /** Describes the connection for messages. */
 export function wayTo({node, vmid}: Guest, target: SshTarget): string {
   return `OpenSSH to ${sshLabel(target)} (${node}), and pct exec ${vmid} there`
-}
-
-function notRunning(container: Guest): Failure {
-  const name = container.name ?? container.vmid
-  return failure('conflict', `${guestLabel(container)} is not running`, {
-    hint: `Start it first: homelab proxmox lxc start ${shellWord(name)}`,
-    details: {reason: 'not-running', status: container.status},
-  })
 }
 
 function sshFailed(container: Guest, target: SshTarget, {stderr}: ProcessEnd): Failure {

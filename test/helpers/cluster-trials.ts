@@ -3,6 +3,7 @@ import {tmpdir} from 'node:os'
 import path from 'node:path'
 
 import type {GuestRecord} from '../../src/simulator/kernel/state.js'
+import {fakeSsh} from './fake-ssh.js'
 import {brokenAtRest} from './invariants.js'
 import {Oracle, meaningOf} from './placement-oracle.js'
 import {dice, type Dice} from './random-clusters.js'
@@ -38,11 +39,15 @@ async function withCluster(
   const fixture = randomFixture(seed, {pveVersion: versionOf(seed), ...options})
   const cluster = await startRandomCluster(fixture)
   const folder = mkdtempSync(path.join(tmpdir(), 'homelab-random-'))
+  // Without SSH access there is no maintenance mode, so guests that HA manages stay on their node. The oracle assumes that.
+  const ssh = fakeSsh()
+  ssh.fail('Permission denied (publickey).')
   const faults: string[] = []
   try {
     const oracle = new Oracle(cluster.simulator.world)
-    await trial({cluster, oracle, die: dice(seed + 7), faults, env: {HOMELAB_STATE_DIR: folder}})
+    await trial({cluster, oracle, die: dice(seed + 7), faults, env: {...ssh.env, HOMELAB_STATE_DIR: folder}})
   } finally {
+    ssh.remove()
     rmSync(folder, {recursive: true, force: true, maxRetries: 10})
     await cluster.stop()
   }

@@ -1,5 +1,3 @@
-import {dictionary} from '../../domain/dictionary.js'
-
 /** A candidate for a word, and its description. */
 export type Candidate = readonly [word: string, meaning?: string]
 
@@ -60,7 +58,8 @@ const listed =
     column(names.rows(argv), key, meaning)
 
 /** Candidates by the name of an argument or flag, or by the name of its value in the help text. */
-const VALUES = dictionary<(asked: Asked) => Answer>({
+// eslint-disable-next-line no-restricted-syntax -- the keys are not user input, and a shared import would slow every start
+const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
   backup: ({names}) => {
     const rows = names.rows(['proxmox', 'backup', 'list'])
     return [
@@ -90,10 +89,11 @@ const VALUES = dictionary<(asked: Asked) => Answer>({
       .rows(['proxmox', 'task', 'list'])
       .map((row) => [text(row['upid']), `${text(row['type'])} ${text(row['id'])} ${text(row['state'])}`]),
   vm: guests(({template, type}) => type === 'qemu' && template !== 1),
-})
+}
 
 /** Candidates for placeholders in API paths. */
-const IN_PATHS = dictionary<(asked: Asked) => Candidate[]>({
+// eslint-disable-next-line no-restricted-syntax -- the keys are not user input, and a shared import would slow every start
+const IN_PATHS: Readonly<Record<string, (asked: Asked) => Candidate[]>> = {
   node: ofCluster('node', 'node'),
   storage: ofCluster('storage', 'storage'),
   vmid: ({names}) =>
@@ -101,7 +101,7 @@ const IN_PATHS = dictionary<(asked: Asked) => Candidate[]>({
       .rows(CLUSTER)
       .filter(({vmid}) => vmid !== undefined)
       .map((row) => [text(row['vmid']), text(row['name'])]),
-})
+}
 
 const isLike = (template: readonly string[], parts: readonly string[]): boolean =>
   parts.every((part, index) => template[index] === part || template[index]?.startsWith('{') === true)

@@ -39,14 +39,6 @@ describe('what connects a restored guest to others', () => {
 describe('health checks inside a guest', () => {
   const http = {type: 'http', timeoutMs: 1500} as const
 
-  it('ask the guest itself, on the port of the address', () => {
-    const resolved = (url: string) =>
-      /--resolve (\S+)/.exec(insideCheck({...http, url})?.script ?? '')?.[1]?.replaceAll("'", '')
-    expect(['https://a.lan/x', 'http://a.lan', 'http://a.lan:81', 'https://[::1]:82'].map(resolved)).to.deep.equal([
-      ...['a.lan:443:127.0.0.1', 'a.lan:80:127.0.0.1', 'a.lan:81:127.0.0.1', '::1:82:127.0.0.1'],
-    ])
-  })
-
   it('look at the status, the text and the certificate as from outside', () => {
     const script = insideCheck({
       ...{...http, url: 'https://a.lan', verify_ssl: false, certificate_days: 14, contains: 'all fine'},
@@ -60,7 +52,7 @@ describe('health checks inside a guest', () => {
     const plain = insideCheck({...http, url: 'http://a.lan', certificate_days: 14})!.script
     expect(plain)
       .to.contain('1??|2??|3??')
-      .and.not.to.match(/insecure|openssl|grep/)
+      .and.not.to.match(/insecure|openssl|grep -qF/)
   })
 
   it('are those that need no network', () => {

@@ -4,8 +4,10 @@ const os = require('node:os')
 const path = require('node:path')
 const {Runnable} = require('mocha')
 
+const PREFIX = 'homelab-network-guard-'
+
 // Each parallel worker has its own log, so that the attempt is charged to the right test.
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-network-guard-'))
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), PREFIX))
 const log = path.join(folder, 'attempts')
 fs.writeFileSync(log, '')
 // Some tests start programs as another user.
@@ -16,11 +18,22 @@ process.on('exit', () => fs.rmSync(folder, {force: true, recursive: true}))
 const NAMESPACE = '/proc/self/ns/net'
 process.env.NETWORK_GUARD_LOG = log
 process.env.NETWORK_GUARD_NAMESPACE = fs.existsSync(path.dirname(NAMESPACE)) ? fs.readlinkSync(NAMESPACE) : ''
-process.env.PATH = [path.join(__dirname, 'bin'), process.env.PATH].join(path.delimiter)
+// Workers inherit the wrappers of the main process.
+const directories = process.env.PATH.split(path.delimiter).filter((directory) => !directory.includes(PREFIX))
+for (const name of ['ping', 'ssh']) writeWrapper(name)
+process.env.PATH = [folder, ...directories].join(path.delimiter)
 require('./preload.cjs')
 
 // Tests stub these functions.
 const {readFileSync, truncateSync} = fs
+
+/** Writes a script that runs the real program of this name only for loopback addresses. It exists even if the program does not. */
+function writeWrapper(name) {
+  const program = directories.map((directory) => path.join(directory, name)).find((file) => fs.existsSync(file)) ?? ''
+  const check = `'${process.execPath}' '${path.join(__dirname, 'check-program.cjs')}' ${name} '${program}'`
+  const script = `#!/bin/sh\n${check} "$@" </dev/null || exit 255\nexec '${program}' "$@"\n`
+  fs.writeFileSync(path.join(folder, name), script, {mode: 0o755})
+}
 
 function takeViolation() {
   const attempts = new Set(readFileSync(log, 'utf8').split('\n').filter(Boolean))

@@ -12,7 +12,7 @@ function cleanEnvironment(home: string): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(npm_|HOMELAB|XDG_|NODE_|NO_COLOR|FORCE_COLOR)/i.test(name),
   )
-  return {...Object.fromEntries(inherited), HOME: home, NO_COLOR: '1'}
+  return {...Object.fromEntries(inherited), HOME: home, NO_COLOR: '1', npm_config_update_notifier: 'false'}
 }
 
 describe('the package', () => {

@@ -99,7 +99,8 @@ services:
     fs.writeFileSync(keys, others)
     try {
       container.killAt(2)
-      expect((await start(...deploy)).signal).to.equal('SIGKILL')
+      const killed = await start(...deploy)
+      expect(killed.signal, killed.stderr).to.equal('SIGKILL')
       container.killAt(0)
       await run(...remove)
       expect(await left()).to.deep.equal(['0', '0', '0', '0'])

@@ -64,8 +64,8 @@ Depends: libc6
 Recommends: ca-certificates, openssh-client, zstd
 Suggests: restic, sqlite3
 Description: ${description}
- One program for the command line, with a simulated cluster to try it, and an
- autopilot that backs up, checks and updates what runs at home.
+ A command-line client for Proxmox VE, an autopilot for backups, updates and
+ monitoring, and a simulated cluster for trying both.
 `,
     )
     write('DEBIAN/postinst', AFTER, 0o755)

@@ -42,10 +42,6 @@ const WIDTH_WITH_LONG_NAMES = `(() => {
   for (const {dataset} of document.querySelectorAll('[data-label]')) dataset.label = longer(dataset.label)
   return document.documentElement.scrollWidth
 })()`
-const PICTURES: Readonly<Record<string, string>> = {
-  ...{'desktop light ': 'services', 'desktop dark services/git': 'service'},
-  ...{'phone light ': 'phone', 'phone dark services/git': 'phone-dark'},
-}
 
 /** Nothing is checked: what the pages show was recorded before. */
 const SERVICES = [
@@ -151,7 +147,6 @@ describe('dashboard', () => {
           await page.setViewportSize(viewport)
           const width = await page.evaluate('document.documentElement.scrollWidth')
           expect(width, `${device} /${address}`).to.equal(viewport.width)
-          await record(page, [device, colorScheme, address].join(' '))
         }
 
         const {violations} = (await page.evaluate('axe.run()')) as AxeResults
@@ -232,20 +227,9 @@ describe('dashboard', () => {
     expect([checked.status, checked.stdout, checked.stderr]).to.deep.equal([0, '', ''])
   })
 
-  it('ends at once while somebody is looking', async () => {
+  it('the daemon exits on SIGTERM although a page is open', async () => {
     await visit({})
-    const started = performance.now()
     server.kill('SIGTERM')
-    const [code] = (await once(server, 'exit')) as [number]
-    expect(code).to.equal(0)
-    // Open pages must not hold it: their connections would last for minutes.
-    expect(performance.now() - started).to.be.below(60_000)
+    expect(await once(server, 'exit')).to.deep.equal([0, null])
   })
 })
-
-/** Pictures for the documentation. */
-async function record(page: Page, shown: string): Promise<void> {
-  const name = PICTURES[shown]
-  if (process.env['RECORD'] && name !== undefined)
-    await page.screenshot({path: path.join(ROOT, `docs/dashboard/${name}.png`)})
-}

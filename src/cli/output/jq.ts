@@ -41,7 +41,7 @@ function startWorker(task: JqTask): Worker {
   const bundled = new URL('../cli/output/jq-worker.js', import.meta.url)
   if (existsSync(bundled)) return new Worker(bundled, {workerData: task})
   // When run from the sources, a thread does not inherit the loader of the process.
-  const source = new URL('jq-worker.ts', import.meta.url).href
-  const code = `import('tsx/esm/api').then(({register}) => { register(); return import(${JSON.stringify(source)}) })`
+  const source = JSON.stringify(new URL('jq-worker.ts', import.meta.url).href)
+  const code = `require('node:module').createRequire(${source})('tsx/esm/api').register(); import(${source})`
   return new Worker(code, {eval: true, workerData: task})
 }

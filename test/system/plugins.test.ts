@@ -21,7 +21,7 @@ const BAD_ONES = Object.keys(BAD).map((name) => {
   return {name, type: 'plugin', plugin: name, timeout}
 })
 
-/** Those of docs/plugins.md together with bad ones. */
+/** Runs the example plugins of docs/guides/plugins.md together with faulty ones. */
 describe('plugins of the autopilot', () => {
   let folder: ConfigFolder
   let now: number

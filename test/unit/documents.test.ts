@@ -25,7 +25,7 @@ describe('documents', () => {
   })
 
   it('show the plugins as they are', () => {
-    const page = readFileSync(path.join(ROOT, 'docs/plugins.md'), 'utf8')
+    const page = readFileSync(path.join(ROOT, 'docs/guides/plugins.md'), 'utf8')
     const plugins = filesIn('docs/plugins').filter(
       (file) => !page.includes(`\n${readFileSync(path.join(ROOT, file), 'utf8')}\`\`\``),
     )

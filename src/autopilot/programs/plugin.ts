@@ -6,7 +6,7 @@ import {redact} from '../../domain/text/redact.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import type {Ended, Programs} from './program.js'
 
-/** A program of the user that does something for a service or a channel. Its input and output are described in docs/plugins.md. */
+/** A program of the user that does something for a service or a channel. The protocol is in docs/guides/plugins.md. */
 export interface Plugin {
   readonly name: string
   /** Options from the autopilot file, which are passed to the plugin unchanged. May contain secrets. */

@@ -63,23 +63,31 @@ describe('a part that cannot be backed up', () => {
   })
 })
 
-it('the documentation names a test for each kind of service that leaves a part out', () => {
+/** For each service type, the title of a test that omits a component from the backup and expects a problem. */
+const OMISSION_TESTS: Readonly<Record<string, string>> = {
+  vm: 'name the disks that Proxmox VE leaves out, and how to change that',
+  lxc: 'name the mount points of a container that are left out',
+  host: 'fail if a source is missing, and store nothing',
+  systemd: 'fail if a source is missing, and store nothing',
+  generic: 'fail if a source is missing, and store nothing',
+  docker: 'consists of its folder, volumes and mounts, wherever links lead',
+  libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
+  plugin: 'is everything if a plugin succeeds without writing a file',
+}
+
+it('every service type has a test that omits a component from its backup', () => {
   const tests = fs
     .readdirSync('test', {recursive: true, encoding: 'utf8'})
     .filter((name) => name.endsWith('.test.ts'))
     .map((name) => fs.readFileSync(path.join('test', name), 'utf8'))
     .join('\n')
-  const [, section = ''] = fs.readFileSync('docs/autopilot.md', 'utf8').split('\n## What counts as a backup\n')
-  const rows = section
-    .split('\n## ')[0]!
-    .split('\n')
-    .filter((line) => line.startsWith('| `'))
-  const cells = rows.map((row) => row.split('|').map((cell) => cell.trim()))
-  const types = cells.flatMap(([, type = '']) => [...type.matchAll(/`([\w-]+)`/g)].map(([, name]) => name))
-  expect(types).to.have.members(SERVICES.map(({type}) => type))
-  for (const row of cells) {
-    const name = row.at(-2) ?? ''
-    expect(name, rows.join('\n')).to.match(/^\w.{20,}$/)
-    expect(tests.includes(`it('${name}'`), name).to.equal(true)
-  }
+  expect(OMISSION_TESTS).to.have.all.keys(SERVICES.map(({type}) => type))
+  expect(Object.values(OMISSION_TESTS).filter((title) => !tests.includes(`it('${title}'`))).to.deep.equal([])
+})
+
+it('the documentation says what the backup of every service type includes', () => {
+  const page = fs.readFileSync('docs/concepts/what-ok-means.md', 'utf8')
+  const [, table = ''] = page.split('\n| Service type')
+  const firstCells = table.match(/^\| `[^|]+/gm) ?? []
+  expect(firstCells.join(' ').match(/[\w-]+/g)).to.have.members(SERVICES.map(({type}) => type))
 })

@@ -5,12 +5,12 @@ import {countFlag, parsedBy} from './flags.js'
 import {Flags} from '@oclif/core'
 
 const KEEPS = {
-  last: 'Number of latest to keep.',
-  hourly: 'Keep the latest of each hour, for N hours.',
-  daily: 'Keep the latest of each day, for N days.',
-  weekly: 'Keep the latest of each week, for N weeks.',
-  monthly: 'Keep the latest of each month, for N months.',
-  yearly: 'Keep the latest of each year, for N years.',
+  last: 'Keep the N most recent backups or snapshots.',
+  hourly: 'Keep one backup or snapshot per hour, for N hours.',
+  daily: 'Keep one backup or snapshot per day, for N days.',
+  weekly: 'Keep one backup or snapshot per week, for N weeks.',
+  monthly: 'Keep one backup or snapshot per month, for N months.',
+  yearly: 'Keep one backup or snapshot per year, for N years.',
 } as const
 
 const keepFlag = (description: string) => countFlag({description, helpGroup: 'Retention', min: 0})
@@ -18,7 +18,7 @@ const keepFlag = (description: string) => countFlag({description, helpGroup: 'Re
 /** Retention flags of commands that prune. */
 export const keepFlags = {
   keep: Flags.custom<Retention>({parse: parsedBy(parseRetention)})({
-    description: 'All retention rules at once, e.g. keep-last=3,keep-daily=7.',
+    description: 'Set the whole retention policy in one flag, e.g. keep-last=3,keep-daily=7.',
     helpGroup: 'Retention',
     helpValue: 'RULES',
   }),

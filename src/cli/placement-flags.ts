@@ -7,7 +7,8 @@ import {countFlag} from './flags.js'
 
 export const memoryCeilingFlag = {
   'memory-ceiling': countFlag({
-    description: 'Maximum memory usage of a node by the configured memory of its guests. Default: 90.',
+    description:
+      "Do not place a guest on a node if the node's allocated memory would exceed this percentage. Default: 90.",
     helpValue: 'PERCENT',
     min: 1,
     max: 1000,
@@ -16,7 +17,7 @@ export const memoryCeilingFlag = {
 
 export const placementFlags = {
   ...memoryCeilingFlag,
-  'with-local-disks': Flags.boolean({description: 'Copy disks on local storage.'}),
+  'with-local-disks': Flags.boolean({description: 'Allow migrations that copy local disks to another node.'}),
 }
 
 export interface PlacementFlags {
@@ -54,6 +55,7 @@ export function ceilingOf({'memory-ceiling': percent}: PlacementFlags): number |
 
 export const overcommitFlag = {
   overcommit: Flags.boolean({
-    description: 'Allow disks larger than the free space of a thin storage. If it fills up, every guest on it stops.',
+    description:
+      'Allow disks larger than the free space on thin-provisioned storage. If the storage fills up, all guests on it stop working.',
   }),
 }

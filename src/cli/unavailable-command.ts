@@ -5,7 +5,7 @@ import {BaseCommand} from './base-command.js'
 export abstract class UnavailableCommand extends BaseCommand {
   static override hidden = true
   static override strict = false
-  static override args = {name: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
 
   protected abstract readonly why: string
   protected abstract readonly instead: string

@@ -8,12 +8,15 @@ import type {Backup} from '../../domain/backup/backup.js'
 import type {Column} from '../output/columns.js'
 
 export const backupArg = Args.string({
-  description: 'Volume of the backup, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31 (UTC).',
+  description: 'Volume ID of the backup, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31 (a UTC date).',
   required: true,
 })
 
 export const backupNodeFlag = {
-  node: textFlag('Node of the backup, if several nodes have one with that name.', 'NODE'),
+  node: textFlag(
+    'Node that stores the backup. Needed only if several nodes have a backup with the same volume ID.',
+    'NODE',
+  ),
 }
 
 const asTick = (value: unknown): string => (value === true ? 'yes' : value === false ? 'no' : '')

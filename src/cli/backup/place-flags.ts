@@ -4,7 +4,7 @@ import {textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 
 export const backupPlaceFlags = {
-  storage: textsFlag('Filter by storage; repeatable.', 'STORAGE'),
+  storage: textsFlag('Include only backups on this storage; repeatable.', 'STORAGE'),
   node: textFlag('Filter by node.', 'NODE'),
 }
 

@@ -12,43 +12,70 @@ import {memoryCeilingFlag, newcomerOf} from '../placement-flags.js'
 const MIB = 1024 ** 2
 
 export const restoreFlags = {
-  as: textFlag('Name of the restored guest; without --vmid it gets a free VMID.', 'NAME'),
-  vmid: countFlag({description: 'Free VMID for the restored guest.', exclusive: ['in-place'], min: 100}),
+  as: textFlag('Restore as a new guest with this name. The new guest gets a free VMID unless you set --vmid.', 'NAME'),
+  vmid: countFlag({
+    description: 'VMID for the restored guest. The VMID must not be in use.',
+    exclusive: ['in-place'],
+    min: 100,
+  }),
   ...duplicateFlag,
-  'in-place': Flags.boolean({description: 'Overwrite the original guest, after asking for its name.'}),
-  stop: Flags.boolean({description: 'In place: stop a running guest first.', dependsOn: ['in-place']}),
-  'safety-copy': Flags.boolean({allowNo: true, default: true, description: 'In place: back up the guest first.'}),
-  node: textFlag('Node for the restored guest [default: best]', 'NODE'),
+  'in-place': Flags.boolean({description: 'Overwrite the original guest. You confirm by typing its name.'}),
+  stop: Flags.boolean({
+    description: 'With --in-place, stop the guest first if it is running.',
+    dependsOn: ['in-place'],
+  }),
+  'safety-copy': Flags.boolean({
+    allowNo: true,
+    default: true,
+    description: 'With --in-place, back up the guest before overwriting it.',
+  }),
+  node: textFlag('Node to restore to. Default: chosen automatically.', 'NODE'),
   ...memoryCeilingFlag,
-  'backup-node': textFlag('Node of the backup, if several nodes have one with that name.', 'NODE'),
-  storage: textsFlag('Storage for all disks, or OLD:NEW for the disks of one storage; repeatable.', 'STORAGE'),
+  'backup-node': textFlag(
+    'Node that stores the backup. Needed only if several nodes have a backup with the same volume ID.',
+    'NODE',
+  ),
+  storage: textsFlag(
+    'Storage for the restored disks. Use OLD:NEW to map one storage to another; repeatable.',
+    'STORAGE',
+  ),
   start: Flags.boolean({
     allowNo: true,
-    description: 'Start the guest afterwards; default in place: if it was running.',
+    description: 'Start the guest after the restore. With --in-place, a guest that was running is started by default.',
   }),
-  live: Flags.boolean({description: 'Start a VM while it is being restored; backup servers only.'}),
-  bandwidth: bandwidthFlag({description: 'Bandwidth limit per second, e.g. 50MiB; a plain number is in KiB.'}),
-  pool: textFlag('Resource pool for the restored guest.', 'POOL'),
+  live: Flags.boolean({
+    description: 'Start the VM while the restore is still running. Requires a backup on Proxmox Backup Server.',
+  }),
+  bandwidth: bandwidthFlag({
+    description: 'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB.',
+  }),
+  pool: textFlag('Add the restored guest to this resource pool.', 'POOL'),
   'keep-network': Flags.boolean({
     allowNo: true,
-    description: 'Keep NICs connected; by default not for a copy.',
+    description:
+      'Keep the network interfaces connected. By default, they are disconnected when you restore as a new guest.',
     helpGroup: 'Overrides',
   }),
   'keep-mounts': Flags.boolean({
     allowNo: true,
-    description: 'Mount directories of the node (root@pam only); by default not for a copy.',
+    description:
+      'Keep the bind mounts of a container (root@pam only). By default, they are dropped when you restore as a new guest.',
     helpGroup: 'Overrides',
   }),
-  bridge: textFlag('Connect the NICs to this bridge, without VLANs.', 'BRIDGE', 'Overrides'),
-  memory: memoryFlag({description: 'Memory, e.g. 2GiB.', helpGroup: 'Overrides'}),
-  cores: countFlag({description: 'CPU cores.', helpGroup: 'Overrides', max: 8192}),
-  tag: textsFlag('New tag, which replaces those of the backup; repeatable.', 'TAG', 'Overrides'),
+  bridge: textFlag('Connect all network interfaces to this bridge and remove their VLAN tags.', 'BRIDGE', 'Overrides'),
+  memory: memoryFlag({description: 'Amount of memory, e.g. 2GiB.', helpGroup: 'Overrides'}),
+  cores: countFlag({description: 'Number of CPU cores.', helpGroup: 'Overrides', max: 8192}),
+  tag: textsFlag('Give the restored guest this tag instead of the tags in the backup; repeatable.', 'TAG', 'Overrides'),
   'on-boot': Flags.boolean({
     allowNo: true,
-    description: 'Start at boot; by default not for a copy.',
+    description: 'Start the guest when its node boots. Off by default when you restore as a new guest.',
     helpGroup: 'Overrides',
   }),
-  set: textsFlag('Any other option except disks, e.g. description=test; repeatable.', 'KEY=VALUE', 'Overrides'),
+  set: textsFlag(
+    'Override a configuration option, e.g. description=test. Disk options are not allowed; repeatable.',
+    'KEY=VALUE',
+    'Overrides',
+  ),
 }
 
 export type RestoreFlagValues = FlagValues<typeof restoreFlags>

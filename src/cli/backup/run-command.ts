@@ -12,7 +12,7 @@ import {BACKUP_TIMEOUT_MS, backupTimeoutFlag, backupRequest, backupRequestFlags}
 
 export const backupRunFlags = {
   ...selectorFlags,
-  pool: textFlag('Back up the guests of this pool.', 'POOL'),
+  pool: textFlag('Back up all guests in this resource pool.', 'POOL'),
   ...backupRequestFlags,
   ...waitFlags,
   ...backupTimeoutFlag,
@@ -33,7 +33,9 @@ export interface ChosenBackups {
 /** Backs up guests that are chosen by name, selector, pool, or all. */
 export abstract class BackupRunCommand extends BaseCommand {
   static override strict = false
-  static override args: Interfaces.ArgInput = {guest: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args: Interfaces.ArgInput = {
+    guest: Args.string({description: 'Names or VMIDs of the guests.', required: false}),
+  }
   static override flags: Interfaces.FlagInput = backupRunFlags
 
   async run(): Promise<object> {

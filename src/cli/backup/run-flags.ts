@@ -8,38 +8,45 @@ import {durationFlag, bandwidthFlag, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 
 export const backupRequestFlags = {
-  storage: textFlag('Storage for the backup; by default that of the vzdump settings of the node.', 'STORAGE'),
+  storage: textFlag("Storage to write the backup to. Default: the storage in the node's vzdump settings.", 'STORAGE'),
   mode: Flags.string({
-    description: 'Backup mode: snapshot (while running), suspend, or stop.',
+    description:
+      'Backup mode. The guest keeps running in snapshot mode, pauses in suspend mode and shuts down in stop mode.',
     default: 'snapshot',
     options: ['snapshot', 'suspend', 'stop'],
   }),
   compress: Flags.string({
-    description: 'Compression; ignored by backup servers.',
+    description: 'Compression algorithm. Proxmox Backup Server ignores this setting.',
     default: 'zstd',
     options: ['zstd', 'gzip', 'lzo', 'none'],
   }),
   notes: Flags.string({
-    description: 'Notes, with the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
+    description:
+      'Notes to save with each backup. You can use the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
     default: '{{guestname}}',
     helpValue: 'TEMPLATE',
   }),
-  protected: Flags.boolean({description: 'Protect the backup from being pruned or deleted.'}),
-  fleecing: textFlag('Storage for fleecing images of running VMs (Proxmox VE 8.2).', 'STORAGE'),
+  protected: Flags.boolean({description: 'Protect the backup from pruning and deletion.'}),
+  fleecing: textFlag(
+    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Requires Proxmox VE 8.2 or later.',
+    'STORAGE',
+  ),
   bandwidth: bandwidthFlag({
-    description: 'Bandwidth limit per second, e.g. 50MiB; a plain number is in KiB. Requires Sys.Modify on /.',
+    description:
+      'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB. Requires the Sys.Modify privilege on /.',
   }),
   prune: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Delete old backups according to the retention policy of the storage.',
+    description: "After the backup, delete old backups according to the storage's retention policy.",
   }),
 }
 
 /** Backups take longer than most tasks. */
 export const backupTimeoutFlag = {
   timeout: durationFlag({
-    description: 'Stop waiting for a guest after this time (exit 124); the task keeps running [default: 12h]',
+    description:
+      'Maximum time to wait for each guest. On timeout, the exit code is 124 and the task keeps running. Default: 12h.',
     env: 'HOMELAB_TIMEOUT',
     helpGroup: 'WAITING',
   }),

@@ -11,14 +11,21 @@ import {list} from './options.js'
 
 /** Flags for SSH keys and the password of a user in a guest. */
 export const accessFlags = (helpGroup: string, password: string) => ({
-  'ssh-key': textsFlag('File with public SSH keys, or - for stdin; repeatable.', 'FILE', helpGroup),
-  'ssh-key-agent': Flags.boolean({description: 'Add the public keys of the SSH agent.', helpGroup}),
+  'ssh-key': textsFlag(
+    'Add the SSH public keys in this file, or - to read them from stdin; repeatable.',
+    'FILE',
+    helpGroup,
+  ),
+  'ssh-key-agent': Flags.boolean({description: 'Add the public keys from your SSH agent.', helpGroup}),
   'ssh-key-url': textsFlag(
-    'Add the public keys of gh:USER, gl:USER, lp:USER or an https URL; repeatable.',
+    'Download SSH public keys from GitHub (gh:USER), GitLab (gl:USER), Launchpad (lp:USER) or an HTTPS URL; repeatable.',
     'URL',
     helpGroup,
   ),
-  'password-stdin': Flags.boolean({description: `${password}, from stdin or a prompt.`, helpGroup}),
+  'password-stdin': Flags.boolean({
+    description: `Read ${password} from stdin, or prompt for it in a terminal.`,
+    helpGroup,
+  }),
 })
 
 /** SSH keys as an option of a file, which contains the keys themselves. */

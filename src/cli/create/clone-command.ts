@@ -24,27 +24,30 @@ import {createdText} from './created-text.js'
 /** Base of commands that clone a guest or template. */
 export abstract class GuestCloneCommand extends BaseCommand {
   static override args = {
-    source: Args.string({description: 'Guest or template to clone, by name or VMID.', required: true}),
+    source: Args.string({description: 'Name or VMID of the guest or template to clone.', required: true}),
     name: Args.string({description: 'Name of the clone.', required: true}),
   }
 
   static override flags = {
-    full: Flags.boolean({description: 'Copy the disks (default).', exclusive: ['linked']}),
+    full: Flags.boolean({
+      description: 'Create a full clone, with its own copy of the disks (default).',
+      exclusive: ['linked'],
+    }),
     linked: Flags.boolean({
-      description: 'Share the disks of the template instead of copying them.',
+      description: "Create a linked clone, which shares the template's disks instead of copying them.",
       exclusive: ['storage'],
     }),
-    snapshot: textFlag('Snapshot to clone instead of the current state.', 'SNAPSHOT'),
+    snapshot: textFlag('Clone this snapshot instead of the current state.', 'SNAPSHOT'),
     target: textFlag(
-      'Node for the clone, or "auto" for the best one [default: node of the source]. Another node needs shared storage.',
+      `Node to create the clone on, or "auto" to choose one. Cloning to another node requires shared storage. Default: the source guest's node.`,
       'NODE|auto',
     ),
-    storage: textFlag('Storage for the disks [default: as the source].', 'STORAGE'),
+    storage: textFlag("Storage for the cloned disks. Default: the source guest's storage.", 'STORAGE'),
     ...overcommitFlag,
     ...memoryCeilingFlag,
-    pool: textFlag('Resource pool for the clone.', 'POOL'),
-    vmid: countFlag({description: 'VMID of the clone [default: a free one].', min: 0}),
-    description: textFlag('Notes.', 'TEXT'),
+    pool: textFlag('Add the clone to this resource pool.', 'POOL'),
+    vmid: countFlag({description: 'VMID of the clone. Default: a free VMID.', min: 0}),
+    description: textFlag('Description, shown as notes in the Proxmox VE web UI.', 'TEXT'),
     ...duplicateFlag,
     ...ifNotExistsFlag,
     ...waitFlags,

@@ -7,21 +7,25 @@ import {accessFlags, readAccess, type AccessFlags, type AccessInput} from './acc
 import {flagsOf, inGroup, list, text, typedOptions, yesNo} from './options.js'
 
 export const cloudInitOptions = inGroup('CLOUD-INIT', {
-  user: text('User for the SSH keys and the password.', 'NAME', {api: 'ciuser'}),
-  ip: list('IPv4 address with prefix, or dhcp; for another NIC net1=…, with a gateway …,gw=ADDRESS', 'ADDRESS', {
-    api: String.raw`ipconfig\d+`,
-  }),
-  gateway: text('IPv4 gateway, if there is one address.', 'ADDRESS'),
-  ip6: list('IPv6 address with prefix, dhcp or auto (SLAAC); as --ip', 'ADDRESS'),
-  gateway6: text('IPv6 gateway, if there is one address.', 'ADDRESS'),
-  dns: list('DNS servers', 'ADDRESS[,ADDRESS]', {api: 'nameserver'}),
+  user: text('Name of the user account that gets the SSH keys and the password.', 'NAME', {api: 'ciuser'}),
+  ip: list(
+    'IPv4 address in CIDR notation, or dhcp. You can add an interface and a gateway, e.g. net1=192.0.2.5/24,gw=192.0.2.1',
+    'ADDRESS',
+    {
+      api: String.raw`ipconfig\d+`,
+    },
+  ),
+  gateway: text('IPv4 gateway. If you pass --ip more than once, add ,gw=ADDRESS to each value instead.', 'ADDRESS'),
+  ip6: list('IPv6 address in CIDR notation, dhcp or auto (SLAAC). Uses the same syntax as --ip', 'ADDRESS'),
+  gateway6: text('IPv6 gateway. If you pass --ip6 more than once, add ,gw6=ADDRESS to each value instead.', 'ADDRESS'),
+  dns: list('IP addresses of the DNS servers', 'ADDRESS[,ADDRESS]', {api: 'nameserver'}),
   search: text('DNS search domain.', 'DOMAIN', {key: 'searchDomain', api: 'searchdomain'}),
-  cicustom: list('Custom cloud-init file, e.g. user=local:snippets/web.yml', 'KIND=VOLUME', {key: 'custom'}),
-  upgrade: yesNo('Upgrade the packages at the first start.', {api: 'ciupgrade'}),
+  cicustom: list('Use a custom cloud-init file, e.g. user=local:snippets/web.yml', 'KIND=VOLUME', {key: 'custom'}),
+  upgrade: yesNo('Upgrade packages on first boot.', {api: 'ciupgrade'}),
 })
 
 /** Cloud-init flags of `cloudinit set` and of commands that create VMs. */
-export const cloudInitFlags = {...flagsOf(cloudInitOptions), ...accessFlags('CLOUD-INIT', 'Password of the user')}
+export const cloudInitFlags = {...flagsOf(cloudInitOptions), ...accessFlags('CLOUD-INIT', "the user's password")}
 
 /** The requested settings. The password is separate, because it is sent as `cipassword`. */
 export interface CloudInitRequest {

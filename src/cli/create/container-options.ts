@@ -12,39 +12,53 @@ export const containerOptions = {
   ...guestOptions,
   ...bootOptions(asIs),
   ...inGroup('SOURCE', {
-    oci: text('OCI image instead of a template, e.g. docker.io/library/nginx:1.27. Proxmox VE 9.1.', 'REFERENCE'),
-    download: only('Download the template if no storage has it.'),
-    'template-storage': text('Storage for the downloaded template or image.', 'STORAGE'),
+    oci: text(
+      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. Requires Proxmox VE 9.1 or later.',
+      'REFERENCE',
+    ),
+    download: only('Download the template if it is not on any storage yet.'),
+    'template-storage': text('Storage to download the template or OCI image to.', 'STORAGE'),
   }),
-  cores: count('CPU cores [default: all of the node].', {max: 8192}),
-  memory: memory('Memory, e.g. 2GiB [default: 512MiB].'),
-  swap: option(memoryFlag({description: 'Swap, e.g. 512MiB; 0 for none.'}), specField.memoryOrNone, {
-    send: (bytes: number) => wholeMib(bytes, 'swap'),
+  cores: count('Number of CPU cores. Default: all cores of the node.', {max: 8192}),
+  memory: memory('Amount of memory, e.g. 2GiB. Default: 512MiB.'),
+  swap: option(
+    memoryFlag({description: 'Amount of swap, e.g. 512MiB. Use 0 to disable swap.'}),
+    specField.memoryOrNone,
+    {
+      send: (bytes: number) => wholeMib(bytes, 'swap'),
+    },
+  ),
+  'disk-size': disk('Size of the root disk, e.g. 16GiB. Default: 8GiB.', {exclusive: ['rootfs']}),
+  rootfs: text('Storage, size and options of the root disk, e.g. local-lvm:16GiB,mountoptions=noatime.', 'DISK'),
+  mount: list('Add a mount point, e.g. local-lvm:32GiB,mp=/data,backup', 'DISK', {
+    key: 'mounts',
+    api: String.raw`mp\d+`,
   }),
-  'disk-size': disk('Size of the root disk, e.g. 16GiB [default: 8GiB].', {exclusive: ['rootfs']}),
-  rootfs: text('Root disk with options, e.g. local-lvm:16GiB,mountoptions=noatime.', 'DISK'),
-  mount: list('Mount point, e.g. local-lvm:32GiB,mp=/data,backup', 'DISK', {key: 'mounts', api: String.raw`mp\d+`}),
-  privileged: only('Create a privileged container: root in it is root on the node.'),
-  nesting: yesNo('Allow nesting, which systemd needs; the default unless --privileged.'),
-  feature: list('Other feature, e.g. keyctl or mount=nfs; root@pam only', 'FEATURE', {
+  privileged: only('Create a privileged container. Its root user is also root on the node.'),
+  nesting: yesNo('Enable nesting, which systemd needs. On by default for unprivileged containers.'),
+  feature: list('Enable a container feature, e.g. keyctl or mount=nfs (root@pam only)', 'FEATURE', {
     key: 'features',
     api: 'features',
   }),
   timezone: text('Time zone, e.g. Europe/Berlin, or host.', 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
-    net: list('NIC, e.g. name=eth1,bridge=vmbr1,ip=dhcp, instead of the flags below; "none" for no NIC', 'NET', {
-      key: 'nets',
-      api: String.raw`net\d+`,
-    }),
-    bridge: text('Bridge of NICs that name none.', 'BRIDGE'),
-    vlan: text('VLAN tag.', 'TAG'),
-    mac: text('MAC address.', 'MAC'),
-    ip: text('IPv4 address with prefix, or dhcp (default).', 'CIDR'),
+    net: list(
+      'Define a network interface in one value, e.g. name=eth1,bridge=vmbr1,ip=dhcp. Use "none" for no network',
+      'NET',
+      {
+        key: 'nets',
+        api: String.raw`net\d+`,
+      },
+    ),
+    bridge: text('Default bridge for the network interfaces.', 'BRIDGE'),
+    vlan: text('VLAN tag of the network interface.', 'TAG'),
+    mac: text('MAC address of the network interface.', 'MAC'),
+    ip: text('IPv4 address in CIDR notation, or dhcp. Default: dhcp.', 'CIDR'),
     gateway: text('IPv4 gateway.', 'ADDRESS'),
-    ip6: text('IPv6 address with prefix, auto or dhcp.', 'CIDR'),
+    ip6: text('IPv6 address in CIDR notation, auto (SLAAC) or dhcp.', 'CIDR'),
     gateway6: text('IPv6 gateway.', 'ADDRESS'),
-    firewall: only('Enable the Proxmox VE firewall for the NIC.'),
-    dns: list('DNS servers [default: those of the node]', 'ADDRESS[,ADDRESS]', {
+    firewall: only('Enable the Proxmox VE firewall on the network interface.'),
+    dns: list("DNS servers to use instead of the node's DNS servers", 'ADDRESS[,ADDRESS]', {
       api: 'nameserver',
       send: (servers: string[]) => asIs(servers.flatMap((one) => one.split(/[\s,]+/)).join(' ')),
     }),
@@ -55,11 +69,11 @@ export const containerOptions = {
 export const containerFlags = {
   ...flagsOf(containerOptions),
   'no-net': Flags.boolean({
-    description: 'Create no NIC.',
+    description: 'Create the container without a network interface.',
     helpGroup: 'NETWORK',
     exclusive: ['net', 'ip', 'ip6', 'bridge'],
   }),
-  ...accessFlags('ACCESS', 'Password of root'),
+  ...accessFlags('ACCESS', 'the root password'),
   ...creationFlags,
 }
 

@@ -9,33 +9,41 @@ import {asIs, count, inGroup, list, only, text, typedOptions, yesNo} from './opt
 /** Options that VMs and containers have in common. */
 export const guestOptions = {
   ...inGroup('SOURCE', {
-    linked: only('Share the disks of the template instead of copying them.', {exclusive: ['storage']}),
-    class: text('Machine class of the configuration; its values go before the defaults.', 'CLASS'),
+    linked: only("Create a linked clone, which shares the template's disks instead of copying them.", {
+      exclusive: ['storage'],
+    }),
+    class: text('Use a machine class, a named set of guest settings in your config file.', 'CLASS'),
   }),
-  node: text('Node for the guest, or "auto" for the best one [default: auto].', 'NODE'),
-  storage: text('Storage for the disks [default: as the template, or the only one for disks].', 'STORAGE'),
-  vmid: count('VMID of the guest [default: a free one].', {min: 0}),
-  count: count('Number of guests to create: NAME-1, NAME-2, …', {max: 100}),
-  pool: text('Resource pool for the guest.', 'POOL'),
-  tag: list('Tag of the guest', 'TAG', {key: 'tags', api: 'tags'}),
-  description: text('Notes.', 'TEXT', {send: asIs}),
-  startup: text('Start and shutdown order, e.g. order=2,up=30,down=60.', 'ORDER', {send: startupValue}),
-  start: only('Start the guest after it was created.'),
-  'rm-on-failure': only('Remove the new guest if a later step fails or takes too long (exit 11), or after Ctrl-C.'),
+  node: text('Node to create the guest on, or "auto" to choose one. Default: auto.', 'NODE'),
+  storage: text(
+    "Storage for the disks. Default: the template's storage, or the only storage that can hold disks.",
+    'STORAGE',
+  ),
+  vmid: count('VMID of the new guest. Default: a free VMID.', {min: 0}),
+  count: count('Create this many guests, named NAME-1, NAME-2 and so on.', {max: 100}),
+  pool: text('Add the guest to this resource pool.', 'POOL'),
+  tag: list('Add a tag to the guest', 'TAG', {key: 'tags', api: 'tags'}),
+  description: text('Description, shown as notes in the Proxmox VE web UI.', 'TEXT', {send: asIs}),
+  startup: text('Startup order and delays in seconds, e.g. order=2,up=30,down=60.', 'ORDER', {send: startupValue}),
+  start: only('Start the guest after creating it.'),
+  'rm-on-failure': only(
+    'Delete the new guest if a later step fails or times out (exit code 11), or if you press Ctrl-C.',
+  ),
 }
 
 /** Flags of commands that create guests, in addition to the guest's options. */
 export const creationFlags = {
   file: Flags.string({
     char: 'f',
-    description: 'YAML or JSON file that describes one or more guests, or - for stdin; flags override it.',
+    description:
+      'Read guest definitions from a YAML or JSON file, or - for stdin. Flags override the values in the file.',
     helpGroup: 'SOURCE',
     helpValue: 'FILE',
   }),
   ...overcommitFlag,
   ...memoryCeilingFlag,
   'allow-duplicate': Flags.boolean({
-    description: 'Accept a name or static address that another guest has, or a name made of digits only.',
+    description: 'Allow a name or static IP address that another guest already uses. Also allows all-digit names.',
   }),
   ...ifNotExistsFlag,
   ...waitFlags,
@@ -65,6 +73,6 @@ export function typedGuest(
 
 /** Boot options. Their value in the API differs: containers have booleans, VMs numbers. */
 export const bootOptions = (send: typeof asIs) => ({
-  'on-boot': yesNo('Start at boot of the node.', {send}),
-  protection: yesNo('Protect the guest and its disks from being removed.', {send}),
+  'on-boot': yesNo('Start the guest when its node boots.', {send}),
+  protection: yesNo('Protect the guest and its disks from deletion.', {send}),
 })

@@ -15,54 +15,62 @@ export const vmOptions = {
   ...guestOptions,
   ...bootOptions(asNumber),
   ...inGroup('SOURCE', {
-    iso: text('ISO image to install from, e.g. local:iso/debian.iso.', 'VOLUME'),
+    iso: text('Install from this ISO image, e.g. local:iso/debian.iso.', 'VOLUME'),
     image: text(
-      'Disk image to copy: a volume, e.g. local:import/debian.qcow2, or a URL. Proxmox VE 8.4.',
+      'Create the VM from a disk image, given as a URL or a volume ID such as local:import/debian.qcow2. Requires Proxmox VE 8.4 or later.',
       'VOLUME|URL',
     ),
-    'image-storage': text('Storage for the downloaded image.', 'STORAGE'),
-    checksum: text('Expected checksum of the image, e.g. sha256:9f86d0….', 'ALGORITHM:DIGEST'),
-    empty: only('Create an empty disk, with no template or image.'),
+    'image-storage': text('Storage to download the image to.', 'STORAGE'),
+    checksum: text('Verify the image against this checksum, e.g. sha256:9f86d0….', 'ALGORITHM:DIGEST'),
+    empty: only('Create the VM with an empty disk and no operating system.'),
   }),
   ...inGroup('HARDWARE', {
     'os-type': option(
       Flags.string({
         description:
-          'Guest OS, which decides the other defaults [default: by the name of the ISO image, else l26, Linux].',
+          'Guest operating system, which determines the hardware defaults. Default: detected from the ISO file name, otherwise l26 (Linux).',
         options: OS_TYPES,
       }),
       specField.text,
       {send: asIs},
     ),
-    machine: text('Machine type: q35 (default), i440fx or a version of them.', 'MACHINE', {send: machineValue}),
+    machine: text('QEMU machine type: q35, i440fx or a specific version of either. Default: q35.', 'MACHINE', {
+      send: machineValue,
+    }),
     firmware: option(
       Flags.string({
         aliases: ['bios'],
-        description: 'Firmware; uefi adds an EFI disk.',
+        description: 'Firmware type. Choosing uefi also adds an EFI disk.',
         options: ['bios', 'uefi'] as const,
       }),
       z.optional(z.enum(['bios', 'uefi'])),
       {api: 'bios'},
     ),
-    'secure-boot': yesNo('Enroll the keys for Secure Boot; the default with uefi.'),
-    tpm: only('Add a TPM 2.0; the default for Windows 11.'),
-    cpu: text('CPU type, e.g. host [default: x86-64-v2-AES].', 'TYPE', {send: asIs}),
-    cores: count('CPU cores [default: 2].', {max: 128}),
-    sockets: count('CPU sockets.', {max: 4}, {send: asIs}),
+    'secure-boot': yesNo('Enroll the Secure Boot keys. On by default with UEFI firmware.'),
+    tpm: only('Add a TPM 2.0 device. On by default for Windows 11.'),
+    cpu: text('CPU type, e.g. host. Default: x86-64-v2-AES.', 'TYPE', {send: asIs}),
+    cores: count('Number of CPU cores. Default: 2.', {max: 128}),
+    sockets: count('Number of CPU sockets.', {max: 4}, {send: asIs}),
     numa: yesNo('Enable NUMA.', {send: asNumber}),
-    memory: memory('Memory, e.g. 4GiB [default: 2GiB].'),
-    balloon: text('Minimum memory for ballooning, e.g. 1GiB, or off.', 'SIZE|off', {send: balloonValue}),
-    'disk-size': disk('Size of the boot disk, e.g. 40GiB [default: 32GiB].'),
+    memory: memory('Amount of memory, e.g. 4GiB. Default: 2GiB.'),
+    balloon: text('Minimum memory for ballooning, e.g. 1GiB. Use "off" to disable ballooning.', 'SIZE|off', {
+      send: balloonValue,
+    }),
+    'disk-size': disk('Size of the boot disk, e.g. 40GiB. Default: 32GiB.'),
     disk: list(
-      'Disk, e.g. local-lvm:32GiB,ssd,discard,iothread; also bus=sata, slot=scsi3, import=VOLUME; "none" for no disk',
+      'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" for no disk',
       'DISK',
       {key: 'disks', api: String.raw`(?:ide|sata|scsi|virtio)\d+`},
     ),
-    net: list('NIC, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall; "none" for no NIC', 'NET', {
-      key: 'nets',
-      api: String.raw`net\d+`,
-    }),
-    bridge: text('Bridge of NICs that name none.', 'BRIDGE'),
+    net: list(
+      'Add a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. Use "none" for no network',
+      'NET',
+      {
+        key: 'nets',
+        api: String.raw`net\d+`,
+      },
+    ),
+    bridge: text('Default bridge for the network interfaces.', 'BRIDGE'),
     boot: option(
       Flags.custom<string[]>({parse: async (keys) => keys.split(/[,;\s]+/)})({
         description: 'Boot order, e.g. scsi0,net0.',
@@ -72,13 +80,13 @@ export const vmOptions = {
       {},
     ),
     scsihw: option(
-      Flags.string({description: 'SCSI controller [default: virtio-scsi-single].', options: SCSI_CONTROLLERS}),
+      Flags.string({description: 'SCSI controller model. Default: virtio-scsi-single.', options: SCSI_CONTROLLERS}),
       specField.text,
       {send: asIs},
     ),
-    vga: text('Display: std, virtio, qxl, serial0 or none.', 'DISPLAY', {send: asIs}),
-    serial: yesNo('Add a serial port for a text console; the default for images.'),
-    agent: yesNo('Enable the QEMU guest agent, if it is installed on the disk.', {
+    vga: text('Display type: std, virtio, qxl, serial0 or none.', 'DISPLAY', {send: asIs}),
+    serial: yesNo('Add a serial port for a text console. On by default with --image.'),
+    agent: yesNo('Enable the QEMU guest agent. The agent must also be installed inside the VM.', {
       send: (on: boolean) => ok(on ? '1' : '0'),
     }),
   }),
@@ -88,7 +96,7 @@ export const cloudInitKeys = {...cloudInitOptions, ...keyOption}
 
 export const vmFlags = {
   ...flagsOf(vmOptions),
-  set: textsFlag('Other option of the configuration, e.g. hotplug=disk,network; repeatable.', 'KEY=VALUE', 'HARDWARE'),
+  set: textsFlag('Set any other Proxmox VE option, e.g. hotplug=disk,network; repeatable.', 'KEY=VALUE', 'HARDWARE'),
   ...cloudInitFlags,
   ...creationFlags,
 }

@@ -10,7 +10,10 @@ import {changedText, plannedText} from './change-text.js'
 export const deviceFlags = {...waitFlags, ...dryRunFlag, ...warningsFlag}
 
 export const guestArg = Args.string({description: 'Name or VMID of the guest.', required: true})
-export const diskArg = Args.string({description: 'Key of the disk: scsi0, mp0, unused0.', required: true})
+export const diskArg = Args.string({
+  description: 'Disk name in the guest configuration, e.g. scsi0, mp0 or unused0.',
+  required: true,
+})
 
 /** Changes one disk or NIC of a guest. */
 export abstract class DeviceChangeCommand<Argv = Record<string, string>, Flags = unknown> extends BaseCommand {

@@ -8,21 +8,21 @@ import {textFlag} from '../flags.js'
 export const vmPlaceFlags = {
   ...deviceFlags,
   bus: Flags.option({
-    description: "Bus of the disk [default: as the VM's other disks].",
+    description: "Bus to attach the disk to. Default: the bus of the VM's other disks.",
     exclusive: ['slot'],
     options: ['scsi', 'virtio', 'sata', 'ide'] as const,
   })(),
-  slot: textFlag('Key of the disk, e.g. scsi3 [default: the next free one].', 'KEY'),
+  slot: textFlag('Slot to attach the disk to, e.g. scsi3. Default: the next free slot.', 'KEY'),
 }
 
 export const containerPlaceFlags = {
   ...deviceFlags,
-  mount: textFlag('Mount path in the container.', 'PATH'),
-  slot: textFlag('Key of the mount point, e.g. mp3 [default: the next free one].', 'mpN'),
+  mount: textFlag('Path inside the container to mount the volume at.', 'PATH'),
+  slot: textFlag('Slot for the mount point, e.g. mp3. Default: the next free slot.', 'mpN'),
 }
 
 export const storageFlag = {
-  storage: textFlag("Storage of the disk [default: as the guest's first disk].", 'STORAGE'),
+  storage: textFlag("Storage for the new disk. Default: the storage of the guest's first disk.", 'STORAGE'),
 }
 
 type PlaceFlags = Partial<
@@ -32,7 +32,8 @@ type PlaceFlags = Partial<
 export const newDiskArgs = {
   name: guestArg,
   disk: Args.string({
-    description: 'Storage, size and options, e.g. local-lvm:32GiB,backup. A number alone is GiB.',
+    description:
+      'Storage, size and options of the new disk, e.g. local-lvm:32GiB,backup. A size without a unit means GiB.',
     required: true,
   }),
 }
@@ -40,7 +41,8 @@ export const newDiskArgs = {
 export const attachedDiskArgs = {
   name: guestArg,
   disk: Args.string({
-    description: 'Volume or unused disk, and options, e.g. local-lvm:vm-101-disk-1,ssd or unused0.',
+    description:
+      'Volume ID or unused disk to attach, followed by any options, e.g. unused0 or local-lvm:vm-101-disk-1,ssd.',
     required: true,
   }),
 }

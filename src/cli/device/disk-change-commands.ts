@@ -9,7 +9,7 @@ import type {FlagValues} from '../list-command.js'
 export const moveFlags = {
   ...deviceFlags,
   ...overcommitFlag,
-  'delete-source': Flags.boolean({description: 'Delete the old volume instead of keeping it as unusedN.'}),
+  'delete-source': Flags.boolean({description: 'Delete the original volume instead of keeping it as an unused disk.'}),
 }
 
 type DiskArgs<Other extends string> = Readonly<Record<Other | 'disk' | 'name', string>>
@@ -20,7 +20,7 @@ export abstract class GuestDiskMoveCommand extends DeviceChangeCommand<DiskArgs<
   static override args = {
     name: guestArg,
     disk: diskArg,
-    storage: Args.string({description: 'Target storage.', required: true}),
+    storage: Args.string({description: 'Storage to move the disk to.', required: true}),
   }
 
   protected async plan(
@@ -42,7 +42,7 @@ export abstract class GuestDiskResizeCommand extends DeviceChangeCommand<
   static override args = {
     name: guestArg,
     disk: diskArg,
-    size: Args.string({description: 'New size, or an increase with a plus.', required: true}),
+    size: Args.string({description: 'New size, e.g. 40GiB, or the amount to add, e.g. +10GiB.', required: true}),
   }
   static override flags = resizeFlags
 

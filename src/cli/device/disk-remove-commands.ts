@@ -47,7 +47,7 @@ export abstract class GuestDiskReassignCommand extends DeviceChangeCommand<
   }
   static override flags = {
     ...deviceFlags,
-    slot: textFlag('Key of the disk there [default: the next free one of the same kind].', 'KEY'),
+    slot: textFlag('Slot for the disk in the target guest. Default: the next free slot of the same type.', 'KEY'),
   }
 
   protected plan({disk, name, other}: DiskArgs & {readonly other: string}, {slot}: {readonly slot?: string}) {

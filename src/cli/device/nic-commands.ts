@@ -11,7 +11,10 @@ import type {GuestNic} from '../../domain/device/nics.js'
 import type {Column} from '../output/columns.js'
 import {confirmFlags, textFlag} from '../flags.js'
 
-const nicArg = Args.string({description: 'Key of the NIC: net0.', required: true})
+const nicArg = Args.string({
+  description: 'Network interface name in the guest configuration, e.g. net0.',
+  required: true,
+})
 
 interface NicArgs {
   readonly name: string
@@ -23,7 +26,8 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
   static override args = {
     name: guestArg,
     nic: Args.string({
-      description: "Bridge and other options, e.g. bridge=vmbr0,vlan=20 [default bridge: as the guest's first NIC].",
+      description:
+        "Options of the new interface, e.g. bridge=vmbr0,vlan=20. The default bridge is the one that the guest's first interface uses.",
       required: true,
     }),
   }
@@ -46,29 +50,32 @@ export abstract class GuestNicRemoveCommand extends DeviceChangeCommand<NicArgs>
 
 const sharedSetFlags = {
   ...deviceFlags,
-  bridge: textFlag('Bridge or virtual network.', 'BRIDGE'),
-  vlan: textFlag('VLAN tag, or none.', '1-4094|none'),
-  firewall: Flags.boolean({allowNo: true, description: 'Enable the firewall for the NIC.'}),
-  'link-down': Flags.boolean({description: 'Disconnect the NIC.', exclusive: ['link-up']}),
-  'link-up': Flags.boolean({description: 'Connect the NIC.'}),
-  rate: textFlag('Rate limit in MB/s, or none.', 'MB/s|none'),
-  mac: textFlag('MAC address.', 'MAC'),
-  mtu: textFlag('MTU in bytes, or none for the default.', 'BYTES|none'),
+  bridge: textFlag('Bridge or SDN virtual network to connect to.', 'BRIDGE'),
+  vlan: textFlag('VLAN tag, or "none" to remove the tag.', '1-4094|none'),
+  firewall: Flags.boolean({allowNo: true, description: 'Enable the Proxmox VE firewall on the network interface.'}),
+  'link-down': Flags.boolean({
+    description: 'Disconnect the network interface, like unplugging its cable.',
+    exclusive: ['link-up'],
+  }),
+  'link-up': Flags.boolean({description: 'Reconnect the network interface.'}),
+  rate: textFlag('Rate limit in MB/s, or "none" to remove the limit.', 'MB/s|none'),
+  mac: textFlag('MAC address of the network interface.', 'MAC'),
+  mtu: textFlag('MTU in bytes, or "none" to use the default.', 'BYTES|none'),
 }
 
 export const vmNicFlags = {
   ...sharedSetFlags,
-  model: Flags.option({description: 'Model of the network card.', options: NIC_MODELS})(),
-  queues: textFlag('Number of packet queues, or none.', 'N|none'),
+  model: Flags.option({description: 'Network card model to emulate.', options: NIC_MODELS})(),
+  queues: textFlag('Number of packet queues (multiqueue), or "none" to use the default.', 'N|none'),
 }
 
 export const containerNicFlags = {
   ...sharedSetFlags,
-  interface: textFlag('Name in the container, e.g. eth0.', 'NAME'),
-  ip: textFlag('IPv4 address with prefix, dhcp, manual or none.', 'IP/PREFIX|dhcp|none'),
-  gateway: textFlag('IPv4 gateway, or none.', 'IP|none'),
-  ip6: textFlag('IPv6 address with prefix, auto, dhcp, manual or none.', 'IP6/PREFIX|auto|none'),
-  gateway6: textFlag('IPv6 gateway, or none.', 'IP6|none'),
+  interface: textFlag('Interface name inside the container, e.g. eth0.', 'NAME'),
+  ip: textFlag('IPv4 address in CIDR notation, dhcp, manual or none.', 'IP/PREFIX|dhcp|none'),
+  gateway: textFlag('IPv4 gateway, or "none" to remove the gateway.', 'IP|none'),
+  ip6: textFlag('IPv6 address in CIDR notation, auto (SLAAC), dhcp, manual or none.', 'IP6/PREFIX|auto|none'),
+  gateway6: textFlag('IPv6 gateway, or "none" to remove the gateway.', 'IP6|none'),
 }
 
 /** Names of options in Proxmox VE that differ from the flags. */

@@ -21,7 +21,8 @@ const deleteFlags = {
 
 /** Deletes files from storages, unless a VM uses one in a drive. */
 export abstract class FileDeleteCommand extends BaseCommand {
-  static override description = `A file that a VM has in a drive, now or after its next start, is not deleted. For this the configurations of all VMs that can use the storage are read; one that cannot be read counts as a VM that uses the file.`
+  static override description =
+    "The command refuses to delete a file that is attached to a VM, or will be attached at the VM's next start. It also refuses if the configuration of a VM with access to the storage is unreadable. Use --force to delete the file anyway."
   static override strict = false
   static override args = {file: fileArg}
   static override flags = deleteFlags

@@ -11,15 +11,15 @@ import {arrivedText} from './table.js'
 
 export const downloadFlags = {
   ...placeFlags,
-  name: textFlag('Name of the file on the storage; by default that of the web server or in the address.', 'NAME'),
+  name: textFlag('File name to save as. Default: the name from the web server or the URL.', 'NAME'),
   ...checksumFlags,
   preview: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Ask the web server for the name and size of the file first.',
+    description: "Query the web server for the file's name and size before downloading.",
   }),
   'any-certificate': Flags.boolean({
-    description: 'Accept any certificate of the web server. Use this together with a checksum.',
+    description: 'Skip TLS certificate verification for the download. Use --checksum to verify the file instead.',
   }),
   ...dryRunFlag,
   ...waitFlags,
@@ -28,7 +28,8 @@ export const downloadFlags = {
 
 export const compressionFlag = {
   compression: Flags.option({options: COMPRESSIONS})({
-    description: 'Compression of the file, which the node unpacks; by default from its name.',
+    description:
+      'Compression format of the download. The node decompresses the file. Default: detected from the file name.',
   }),
 }
 
@@ -36,8 +37,10 @@ export type DownloadFlags = FlagValues<typeof downloadFlags> & Partial<FlagValue
 
 /** Has a node download a file to one of its storages. */
 export abstract class FileDownloadCommand extends BaseCommand {
-  static override description = `The node downloads the file itself, through the proxy of the datacenter if there is one. A file with another checksum than expected is not stored. Nothing is done if a file with the same name and size exists.`
-  static override args = {source: Args.string({description: 'Address of the file: https://…', required: true})}
+  static override description = `The Proxmox VE node downloads the file directly, using the datacenter's HTTP proxy if one is configured.
+
+If you pass a checksum, a download that does not match is discarded. Without a checksum, the download is skipped if the storage already has a file with the same name and size.`
+  static override args = {source: Args.string({description: 'URL of the file to download.', required: true})}
   static override flags = downloadFlags
 
   protected readonly content = contentOf(this.commandWords)

@@ -17,8 +17,8 @@ export function contentOf([, topic]: readonly string[]): FileContent {
 }
 
 export const placeFlags = {
-  storage: textFlag('Storage of the file; required if there are several.', 'NAME'),
-  node: textFlag('Node of the storage; required if several nodes have a storage with that name.', 'NAME'),
+  storage: textFlag('Storage to use. Required if more than one storage matches.', 'NAME'),
+  node: textFlag('Node to use. Required if several nodes have a local storage with the same name.', 'NAME'),
 }
 
 const checksumFlag = Flags.custom<Checksum>({
@@ -30,10 +30,10 @@ const checksumFlag = Flags.custom<Checksum>({
 
 export const checksumFlags = {
   checksum: checksumFlag({
-    description: 'Expected checksum; a file with another one is not stored.',
+    description: 'Verify the file against this checksum, and discard the file if it does not match.',
     exclusive: ['checksum-file'],
   }),
-  'checksum-file': textFlag('Local file with checksums, e.g. SHA256SUMS.', 'FILE'),
+  'checksum-file': textFlag('Read the expected checksum from this local file, e.g. SHA256SUMS.', 'FILE'),
 }
 
 /**

@@ -11,7 +11,7 @@ import {VolumeFileService} from '../../services/file/files.js'
 /** Lists the files of one kind on the storages of the cluster. */
 export abstract class FileListCommand extends ListCommand<VolumeFile, FlagValues<typeof placeFlags>> {
   static override description =
-    'A file on a shared storage is listed once with all its nodes. Storages of offline nodes are left out with a warning; if a storage cannot be listed, the exit code is 9.'
+    'A file on shared storage is listed once, not once per node. Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot be read.'
   static override flags = {
     storage: textFlag('Filter by storage.', 'NAME'),
     node: textFlag('Filter by node.', 'NAME'),

@@ -6,7 +6,7 @@ import {BaseCommand} from '../base-command.js'
 import {contentOf, placeFlags} from './flags.js'
 import {asTime} from '../output/human.js'
 
-export const fileArg = Args.string({description: 'Name or volume id of the file.', required: true})
+export const fileArg = Args.string({description: 'File name or volume ID.', required: true})
 
 export abstract class FileShowCommand extends BaseCommand<ShownFile> {
   static override args = {file: fileArg}

@@ -11,23 +11,23 @@ import {arrivedText} from './table.js'
 
 /** Uploads a local file, or the data on stdin, to a storage. */
 export abstract class FileUploadCommand extends BaseCommand {
-  static override description = `Storage, name, free space and permissions are checked first. An upload that is interrupted stores nothing. With a checksum, the data is compared while it is sent, and again by the server.
+  static override description = `Before uploading, the command checks the storage, the file name, the free space and your permissions. An interrupted upload leaves no file on the storage. If you pass a checksum, both homelab and the server verify it.
 
-The server has to know the size first: without --size, data on stdin is written to a temporary file before it is sent.`
+Proxmox VE needs the file size in advance. When you upload from stdin without --size, the data is first saved to a temporary file.`
   static override args = {
-    file: Args.string({description: 'Local file, or - for stdin.', required: true}),
+    file: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
   }
   static override flags = {
     ...placeFlags,
-    name: textFlag('Name of the file on the storage; by default that of the local file.', 'NAME'),
+    name: textFlag('File name to save as. Default: the local file name.', 'NAME'),
     ...checksumFlags,
     verify: Flags.boolean({
-      description: 'Read FILE twice, so that the server can compare the SHA-256 checksum.',
+      description: "Compute the file's SHA-256 checksum first, so that the server can verify the upload.",
       exclusive: ['checksum', 'checksum-file'],
     }),
-    size: fileSizeFlag({description: 'Exact size of the data on stdin.'}),
-    force: Flags.boolean({description: 'Replace a file with the same name.'}),
-    'ignore-space': Flags.boolean({description: 'Upload the file even if there seems to be too little space.'}),
+    size: fileSizeFlag({description: 'Exact size of the data on stdin. Setting the size avoids a temporary file.'}),
+    force: Flags.boolean({description: 'Overwrite an existing file with the same name.'}),
+    'ignore-space': Flags.boolean({description: 'Upload even if the storage reports too little free space.'}),
     ...dryRunFlag,
     ...waitFlags,
     ...warningsFlag,

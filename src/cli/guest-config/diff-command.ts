@@ -17,18 +17,27 @@ interface Side {
 
 /** Compares two configurations. */
 export abstract class GuestConfigDiffCommand extends BaseCommand {
-  static override description =
-    'Exit code 0 means no differences, 1 differences, as with diff(1). For two guests, names, identifiers, MAC addresses and VMIDs in volume names are ignored, unless you add --all-keys. For one guest, compare with a snapshot (--at) or with pending changes (--pending).'
+  static override description = `Name two guests to compare them with each other. Name one guest to compare it with a snapshot (--at) or with its pending changes (--pending).
+
+A comparison of two guests ignores values that are unique to each guest, such as names, MAC addresses and the VMIDs in volume names. Use --all-keys to include those values.
+
+The exit code is 0 if the configurations match and 1 if they differ.`
 
   static override args = {
-    left: Args.string({description: 'Name or VMID.', required: true}),
+    left: Args.string({description: 'Name or VMID of the guest.', required: true}),
     right: Args.string({description: 'Name or VMID of the other guest.', required: false}),
   }
 
   static override flags = {
-    at: Flags.string({description: 'Compare with a snapshot.', exclusive: ['pending'], helpValue: 'SNAPSHOT'}),
-    pending: Flags.boolean({description: 'Compare with pending changes.'}),
-    'all-keys': Flags.boolean({description: 'Include keys that always differ.'}),
+    at: Flags.string({
+      description: 'Compare the current configuration with this snapshot.',
+      exclusive: ['pending'],
+      helpValue: 'SNAPSHOT',
+    }),
+    pending: Flags.boolean({description: 'Show the changes that will take effect at the next restart.'}),
+    'all-keys': Flags.boolean({
+      description: 'Also compare values that are unique to each guest, such as MAC addresses.',
+    }),
   }
 
   override async run() {

@@ -23,10 +23,11 @@ import {GuestService} from '../../services/lookup/guests.js'
 
 /** Opens a configuration in an editor, and sends the changes. */
 export abstract class GuestConfigEditCommand extends BaseCommand<ConfigChange> {
-  static override description =
-    'Uses $VISUAL, $EDITOR or vi. The differences are shown before you confirm them. To remove a key, delete its line. If the configuration was changed in the meantime, nothing is sent (exit 6), and your text is kept in a file.'
+  static override description = `The configuration opens in $VISUAL, $EDITOR or vi. Delete a line to remove that option. When you close the editor, the command shows a diff and asks for confirmation.
 
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+If someone else changes the configuration while you edit, nothing is applied and the exit code is 6. Your edits are then saved to a file.`
+
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = {...duplicateFlag, ...confirmFlags, ...waitFlags}
 
   override async run(): Promise<ConfigChange> {

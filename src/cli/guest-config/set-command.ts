@@ -34,20 +34,21 @@ const FREQUENT: ReadonlySet<string> = new Set([
 
 /** Sets, deletes and reverts keys of the configurations of guests. */
 export abstract class GuestConfigSetCommand extends GuestActionCommand<ConfigSetFlags, ConfigChange, ConfigPreview> {
-  static override description =
-    'Arguments with = are keys and values, the others are guests; with -l or --all, all arguments are keys and values. Use the keys of Proxmox VE; key=@FILE reads a value from a file, key=@- from stdin. If the configuration was changed in the meantime, nothing is sent (exit 6). Changes that need a restart are listed.'
+  static override description = `Pass each setting as key=value, using the Proxmox VE option names. Use key=@FILE to read a value from a file, or key=@- to read it from stdin. You can select guests with -l or --all instead of naming them.
+
+The output lists any changes that need a restart. If someone else changes the configuration at the same time, nothing is applied and the exit code is 6.`
 
   static override args = {
-    name: Args.string({description: 'Names or VMIDs, and key=value for each change.', required: false}),
+    name: Args.string({description: 'Guest names or VMIDs, followed by key=value settings.', required: false}),
   }
 
   static override flags = {
     ...guestActionFlags,
     delete: textsFlag(
-      'Remove this key. A disk is detached and becomes unusedN; to remove the disk, delete unusedN.',
+      'Remove these options. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
       'KEY[,KEY]',
     ),
-    revert: textsFlag('Revert the pending change of this key.', 'KEY[,KEY]'),
+    revert: textsFlag('Discard the pending changes to these options.', 'KEY[,KEY]'),
     ...duplicateFlag,
   }
 

@@ -5,19 +5,22 @@ import {GuestConfigSetCommand, type ConfigSetFlags} from './set-command.js'
 
 /** The settings that people change most. */
 export const settingFlags = {
-  cores: countFlag({description: 'CPU cores.'}),
-  memory: memoryFlag({description: 'Memory, e.g. 8GiB.'}),
-  name: textFlag('New name.', 'NAME'),
-  description: textFlag('Notes, or @FILE to read them from a file.', 'TEXT'),
-  tags: textFlag('Tags, separated by commas; replaces all others.', 'a,b'),
-  'on-boot': Flags.boolean({allowNo: true, description: 'Start at boot of the node.'}),
-  protection: Flags.boolean({allowNo: true, description: 'Protect the guest and its disks from being removed.'}),
+  cores: countFlag({description: 'Number of CPU cores.'}),
+  memory: memoryFlag({description: 'Amount of memory, e.g. 8GiB.'}),
+  name: textFlag('New name of the guest.', 'NAME'),
+  description: textFlag(
+    'Description, shown as notes in the Proxmox VE web UI. Use @FILE to read the text from a file.',
+    'TEXT',
+  ),
+  tags: textFlag("Replace the guest's tags with this comma-separated list.", 'a,b'),
+  'on-boot': Flags.boolean({allowNo: true, description: 'Start the guest when its node boots.'}),
+  protection: Flags.boolean({allowNo: true, description: 'Protect the guest and its disks from deletion.'}),
 }
 
 /** `config set` with flags for the keys that people change most. */
 export abstract class GuestSetCommand extends GuestConfigSetCommand {
   static override description =
-    'Flags are for what changes most often; for everything else, write key=value, as with config set. Changes that need a restart are listed.'
+    'Use the flags for common settings. Pass any other Proxmox VE option as key=value. The output lists any changes that need a restart.'
 
   static override args = GuestConfigSetCommand.args
   static override flags = {...settingFlags, ...GuestConfigSetCommand.flags}

@@ -28,18 +28,18 @@ const pendingColumns: readonly Column<PendingValue>[] = [
 /** Shows the configuration of a guest: of the next start, the current one, the difference between the two, or that of a snapshot. */
 export abstract class GuestConfigShowCommand extends BaseCommand<Shown> {
   static override description =
-    'By default, pending changes are included. --current leaves them out, --pending shows both values.'
+    'By default, the output includes pending changes, which take effect at the next restart. Use --current to see only the values in effect now, or --pending to see both side by side.'
 
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
 
   static override flags = {
     ...listFlags,
     pending: Flags.boolean({
-      description: 'Show current and pending values.',
+      description: 'Show current and pending values side by side.',
       exclusive: ['current', 'at'],
     }),
-    current: Flags.boolean({description: 'Show only current values.', exclusive: ['at']}),
-    at: textFlag('Show the configuration in a snapshot.', 'SNAPSHOT'),
+    current: Flags.boolean({description: 'Show the values in effect now, without pending changes.', exclusive: ['at']}),
+    at: textFlag('Show the configuration saved in this snapshot.', 'SNAPSHOT'),
   }
 
   override async run(): Promise<Shown> {

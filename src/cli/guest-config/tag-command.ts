@@ -24,14 +24,16 @@ const VERBS = {
 
 export const tagSetFlags = {...guestActionFlags, none: Flags.boolean({description: 'Remove all tags.'})}
 
-export const tagRenameArgs = {name: Args.string({description: 'Old and new tag.', required: false})}
+export const tagRenameArgs = {
+  name: Args.string({description: 'The old tag, followed by the new tag.', required: false}),
+}
 
 /** Changes tags; the last word of the command is the action. The first argument is the guest, all others are tags; with -l or --all, all arguments are tags. */
 export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, ConfigChange, ConfigPreview> {
   static override usage: string | undefined = undefined
   static override args = {
     name: Args.string({
-      description: 'Name or VMID, and the tags; with -l or --all only the tags.',
+      description: 'Guest name or VMID, followed by the tags. With -l or --all, pass only the tags.',
       required: false,
     }),
   }
@@ -89,7 +91,9 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
 
 /** Lists all tags with their guests. */
 export abstract class GuestTagListCommand extends BaseCommand<TagUse[]> {
-  static override args = {name: Args.string({description: 'Name or VMID, for the tags of one guest.', required: false})}
+  static override args = {
+    name: Args.string({description: 'Name or VMID of a guest, to list only its tags.', required: false}),
+  }
 
   static override flags = {...listFlags, ...selectorFlag}
 

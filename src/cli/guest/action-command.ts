@@ -47,7 +47,7 @@ export abstract class GuestActionCommand<
 > extends BaseCommand {
   static override strict = false
   static override args = {
-    name: Args.string({description: 'Names or VMIDs.', required: false}),
+    name: Args.string({description: 'Names or VMIDs of the guests.', required: false}),
   }
 
   /** Undefined for VMs and containers. */

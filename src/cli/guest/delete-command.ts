@@ -24,12 +24,13 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     ...guestActionFlags,
     ...nativeFlag,
     'older-than': durationFlag({
-      description: 'Delete only guests that homelab created longer ago than this, e.g. 2h. Others are named and left.',
+      description:
+        'Delete only guests older than this duration, e.g. 2h. Guests not created by homelab are skipped, because their age is unknown.',
     }),
-    force: Flags.boolean({description: 'Stop running guests first.'}),
-    purge: Flags.boolean({description: 'Also remove it from backup jobs, replication and HA.'}),
+    force: Flags.boolean({description: 'Stop running guests before deleting them.'}),
+    purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),
     'unreferenced-disks': Flags.boolean({
-      description: 'Also delete disks of its VMID that are not in the configuration.',
+      description: "Also delete disks that carry the guest's VMID but are not listed in its configuration.",
     }),
   }
 

@@ -9,15 +9,18 @@ import {AddressService} from '../../services/guest/addresses.js'
 
 /** Prints the IP address of a guest, for use with ssh or curl in scripts. */
 export abstract class GuestIpCommand extends BaseCommand {
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = {
     ...addressFilterFlags,
     family: Flags.option({options: ['4', '6'] as const})({
-      description: 'IPv4 or IPv6 [default: IPv4 first].',
+      description: 'Print only IPv4 or only IPv6 addresses. By default, IPv4 is preferred.',
       helpGroup: 'ADDRESS',
     }),
     all: Flags.boolean({description: 'Print all matching addresses, one per line.'}),
-    'link-local': Flags.boolean({description: 'Also fe80::/10 and 169.254.0.0/16.', helpGroup: 'ADDRESS'}),
+    'link-local': Flags.boolean({
+      description: 'Include link-local addresses (fe80::/10 and 169.254.0.0/16).',
+      helpGroup: 'ADDRESS',
+    }),
   }
 
   override async run(): Promise<object> {

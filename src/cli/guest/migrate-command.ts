@@ -28,17 +28,22 @@ export const migrateFlags = {
   ...nativeFlag,
   parallel: countFlag({
     default: PARALLEL,
-    description: 'Number of guests to migrate at the same time.',
+    description: 'Number of guests to migrate in parallel.',
     env: 'HOMELAB_PARALLEL',
     max: 16,
   }),
   to: Flags.string({
     default: AUTO,
-    description: 'Target node, or "auto" for the best one.',
+    description: 'Node to migrate to, or "auto" to choose one.',
     helpValue: 'NODE|auto',
   }),
-  'target-storage': textFlag('Target storage for the disks, or pairs, e.g. local-lvm:ceph,nas:ceph.', 'STORAGE|PAIRS'),
-  bandwidth: bandwidthFlag({description: 'Bandwidth limit per second, e.g. 50MiB; a number alone is KiB.'}),
+  'target-storage': textFlag(
+    'Storage for the disks on the target node. Use OLD:NEW pairs to map storages, e.g. local-lvm:ceph,nas:ceph.',
+    'STORAGE|PAIRS',
+  ),
+  bandwidth: bandwidthFlag({
+    description: 'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB.',
+  }),
   ...memoryCeilingFlag,
   ...overcommitFlag,
 }
@@ -46,14 +51,14 @@ export const migrateFlags = {
 /** Flags for VMs only, which can be migrated online with their local disks. */
 export const vmMigrateFlags = {
   ...migrateFlags,
-  'with-local-disks': Flags.boolean({description: 'Copy disks on local storage, live if the VM is running.'}),
+  'with-local-disks': Flags.boolean({description: 'Copy local disks to the target node during a live migration.'}),
 }
 
 /** Flags for containers only, which are restarted by a migration. */
 export const lxcMigrateFlags = {
   ...migrateFlags,
   restart: Flags.boolean({description: 'Shut down a running container, migrate it, and start it again.'}),
-  grace: durationFlag({description: 'Time for the shutdown [default: 3m].'}),
+  grace: durationFlag({description: 'Time to wait for the container to shut down. Default: 3m.'}),
 }
 
 export interface MigrateFlags extends GuestActionFlags {

@@ -24,7 +24,7 @@ export const powerFlags = {
   order: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Follow the startup order; --no-order starts or stops all guests at once.',
+    description: "Follow the guests' configured startup order. Use --no-order to ignore the order and its delays.",
   }),
 }
 
@@ -33,9 +33,9 @@ export const startFlags = {...powerFlags, ...waitForFlag}
 export const shutdownFlags = {
   ...powerFlags,
   grace: durationFlag({
-    description: 'Time for the shutdown [default: down= in the startup option, or 60s].',
+    description: "Time to wait for each guest to shut down. Default: the guest's configured shutdown timeout, or 60s.",
   }),
-  force: Flags.boolean({description: 'Stop guests that are still running after that.'}),
+  force: Flags.boolean({description: 'Force-stop guests that do not shut down within the grace period.'}),
 }
 
 interface PowerFlags extends GuestActionFlags, WaitForFlagValues {

@@ -11,8 +11,8 @@ import {dryRunFlag, duplicateFlag, nativeFlag, waitFlags} from '../flags.js'
 /** Renames a guest. Its VMID, disks and IP addresses stay the same. */
 export abstract class GuestRenameCommand extends BaseCommand {
   static override args = {
-    guest: Args.string({description: 'Guest to rename, by name or VMID.', required: true}),
-    name: Args.string({description: 'New name.', required: true}),
+    guest: Args.string({description: 'Name or VMID of the guest to rename.', required: true}),
+    name: Args.string({description: 'New name of the guest.', required: true}),
   }
 
   static override flags = {...duplicateFlag, ...waitFlags, ...dryRunFlag, ...nativeFlag}

@@ -7,7 +7,7 @@ import {ShowGuestService} from '../../services/guest/show.js'
 
 /** Shows the status and the configuration of a guest. */
 export abstract class GuestShowCommand extends BaseCommand {
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = ipsFlag
 
   override async run(): Promise<object> {

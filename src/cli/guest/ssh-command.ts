@@ -13,13 +13,13 @@ import {AddressService} from '../../services/guest/addresses.js'
 export abstract class GuestSshCommand extends BaseCommand {
   static override strict = false
   static override args = {
-    name: Args.string({description: 'Name or VMID; arguments for ssh follow after --.', required: true}),
+    name: Args.string({description: 'Name or VMID of the guest. Put any ssh arguments after --.', required: true}),
   }
 
   static override flags = {
     user: Flags.string({
       char: 'u',
-      description: 'User name [default: from your ssh configuration].',
+      description: 'User to log in as. Default: the user in your SSH configuration.',
       helpValue: 'NAME',
     }),
     ...addressFilterFlags,

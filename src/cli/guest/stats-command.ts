@@ -10,7 +10,7 @@ import {guestFigures, statsColumns} from './stats-table.js'
 
 /** Shows the current and recent resource usage of guests. */
 export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> {
-  static override args = {name: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = {...selectorFlags, ...statsFlags}
 
   protected async source(names: readonly string[], flags: Record<string, unknown>) {

@@ -6,7 +6,8 @@ import {TemplateService, type TemplatePreview} from '../../services/template/con
 
 /** Converts guests to templates. Always asks for confirmation, because this cannot be undone. */
 export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActionFlags, GuestChange, TemplatePreview> {
-  static override description = 'A template cannot run, only be cloned. A guest with snapshots cannot be converted.'
+  static override description =
+    'A template can be cloned but not started. You cannot convert a template back, or convert a guest that has snapshots.'
 
   static override flags = {...guestActionFlags, ...nativeFlag}
 

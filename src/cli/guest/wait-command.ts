@@ -15,21 +15,24 @@ const DEFAULT_TIMEOUT_MS = 5 * 60 * 1000
 /** Waits until guests meet conditions. */
 export abstract class GuestWaitCommand extends BaseCommand {
   static override strict = false
-  static override args = {name: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = {
     for: conditionFlag({
       description:
-        'Condition: running, stopped, lock-free, agent, ip4, ip6, tcp:PORT, http:[PORT]/PATH, https:[PORT]/PATH, a full http(s) URL, or cloud-init; repeatable.',
+        'Condition to wait for, e.g. running, ip4 or tcp:22. The description above lists all conditions; repeatable.',
       required: true,
     }),
-    any: Flags.boolean({description: 'Wait until one of the conditions is met.', exclusive: ['all-conditions']}),
+    any: Flags.boolean({
+      description: 'Stop waiting as soon as any one condition is met.',
+      exclusive: ['all-conditions'],
+    }),
     'all-conditions': Flags.boolean({description: 'Wait until all conditions are met (default).'}),
     ...selectorFlags,
     ...addressFilterFlags,
     timeout: durationFlag({
       default: DEFAULT_TIMEOUT_MS,
       defaultHelp: async () => '5m',
-      description: 'Stop waiting after this long (exit 124).',
+      description: 'Maximum time to wait. On timeout, the exit code is 124.',
       env: 'HOMELAB_TIMEOUT',
       helpGroup: 'WAITING',
     }),

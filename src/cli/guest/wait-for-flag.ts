@@ -15,7 +15,7 @@ export const conditionFlag = Flags.custom<WaitCondition>({
 /** For commands that start a guest, and can wait until it meets conditions. */
 export const waitForFlag = {
   'wait-for': conditionFlag({
-    description: `Also wait for this condition; repeatable: ${WAIT_CONDITIONS.join(', ')}.`,
+    description: `After starting the guest, wait for a condition: ${WAIT_CONDITIONS.join(', ')}; repeatable.`,
     helpGroup: 'WAITING',
   }),
 }

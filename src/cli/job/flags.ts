@@ -20,55 +20,69 @@ const nameList = Flags.custom<string[]>({
 })
 
 export const jobFlags = {
-  all: Flags.boolean({description: 'Back up all guests, including future ones.', helpGroup: 'Selection'}),
-  pool: textFlag('Back up the guests of this pool.', 'POOL', 'Selection'),
-  exclude: nameList({description: 'Guests to exclude from --all or --pool.', helpGroup: 'Selection'}),
-  node: textFlag('Restrict the job to this node and its guests.', 'NODE'),
+  all: Flags.boolean({description: 'Back up all guests, including guests created later.', helpGroup: 'Selection'}),
+  pool: textFlag('Back up all guests in this resource pool.', 'POOL', 'Selection'),
+  exclude: nameList({description: 'Exclude these guests when you use --all or --pool.', helpGroup: 'Selection'}),
+  node: textFlag('Back up only the guests on this node.', 'NODE'),
   mode: Flags.string({
-    description: 'Backup mode: snapshot (while running), suspend, or stop.',
+    description:
+      'Backup mode. The guest keeps running in snapshot mode, pauses in suspend mode and shuts down in stop mode.',
     options: [...BACKUP_MODES],
   }),
   compress: Flags.string({
-    description: 'Compression; ignored by backup servers.',
+    description: 'Compression algorithm. Proxmox Backup Server ignores this setting.',
     options: ['zstd', 'gzip', 'lzo', 'none'],
   }),
   ...keepFlags,
-  notes: textFlag('Notes, with the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.', 'TEMPLATE'),
-  protected: Flags.boolean({allowNo: true, description: 'Protect the backups from being pruned or deleted.'}),
-  fleecing: textFlag('Storage for fleecing images of running VMs (Proxmox VE 8.2).', 'STORAGE'),
-  bandwidth: bandwidthFlag({description: 'Bandwidth limit per second, e.g. 50MiB; a plain number is in KiB.'}),
-  'repeat-missed': Flags.boolean({allowNo: true, description: 'Run as soon as possible after a missed schedule.'}),
+  notes: textFlag(
+    'Notes to save with each backup. You can use the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
+    'TEMPLATE',
+  ),
+  protected: Flags.boolean({allowNo: true, description: 'Protect the backups from pruning and deletion.'}),
+  fleecing: textFlag(
+    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Requires Proxmox VE 8.2 or later.',
+    'STORAGE',
+  ),
+  bandwidth: bandwidthFlag({
+    description: 'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB.',
+  }),
+  'repeat-missed': Flags.boolean({
+    allowNo: true,
+    description: 'If a scheduled run is missed, run the job as soon as possible.',
+  }),
   comment: textFlag('Description of the job.', 'TEXT'),
   mailto: nameList({
-    description: 'Email addresses, for Proxmox VE 7.4 or --notification-mode legacy-sendmail.',
+    description:
+      'Email addresses to notify. Applies to Proxmox VE 7.4, and to later versions with --notification-mode legacy-sendmail.',
     helpGroup: 'Notification',
     helpValue: 'ADDRESS,…',
   }),
   'mail-notification': Flags.string({
-    description: 'Send an email always, or only after a failure.',
+    description: 'Choose whether to send an email after every run or only after a failure.',
     helpGroup: 'Notification',
     options: [...MAIL_OCCASIONS],
   }),
   'notification-mode': Flags.string({
-    description: 'Send notifications by email, or through the notification system (Proxmox VE 8.2).',
+    description:
+      'Choose between direct email and the Proxmox VE notification system. Requires Proxmox VE 8.2 or later.',
     helpGroup: 'Notification',
     options: [...NOTIFICATION_MODES],
   }),
 }
 
 export const scheduleFlag = {
-  description: 'Schedule by the clock of the nodes, e.g. "02:00", "sat 03:00", "mon..fri 22:30" or "*/6:00".',
+  description: `Schedule in the nodes' local time, e.g. "02:00", "sat 03:00", "mon..fri 22:30" or "*/6:00".`,
   helpValue: 'SCHEDULE',
 }
 
 export const jobGuestFlags = {
-  add: nameList({description: 'Guests to add to the job.', helpGroup: 'Selection'}),
-  remove: nameList({description: 'Guests to remove from the job.', helpGroup: 'Selection'}),
+  add: nameList({description: 'Add these guests to the job.', helpGroup: 'Selection'}),
+  remove: nameList({description: 'Remove these guests from the job.', helpGroup: 'Selection'}),
 }
 
 export const unsetFlag = choicesFlag<Unsettable>({
   choices: Object.keys(UNSETTABLE) as Unsettable[],
-  description: 'Settings to unset.',
+  description: 'Remove these settings from the job.',
 })
 
 type JobFlagValues = FlagValues<typeof jobFlags> & {

@@ -8,7 +8,7 @@ import {GuestService} from '../../services/lookup/guests.js'
 
 /** Base of commands that use the guest agent of a VM. */
 export abstract class VmAgentCommand<R extends object = object> extends BaseCommand<R> {
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
 
   protected abstract notify(agent: AgentService, vm: Guest): Promise<R>
 

@@ -27,15 +27,16 @@ export const consoleFlags = {
   })({
     default: async () => 0x1d,
     defaultHelp: async () => 'ctrl-]',
-    description: 'Key to leave the console: ctrl- and a letter or one of ] [ \\ ^ _, or none.',
+    description:
+      'Key that disconnects from the console: ctrl- followed by a letter or one of ] [ \\ ^ _. Use "none" to disable the key.',
     env: 'HOMELAB_ESCAPE',
   }),
   stdin: Flags.boolean({
-    description: 'Type the input from stdin, and leave at its end.',
+    description: 'Send stdin to the console, and disconnect when the input ends.',
   }),
   linger: durationFlag({
     dependsOn: ['stdin'],
-    description: 'With --stdin: leave after this long without output.  [default: 2s]',
+    description: 'With --stdin, disconnect once the console has been silent for this long. Default: 2s.',
   }),
 }
 
@@ -136,7 +137,7 @@ interface GuestConsoleFlags extends ConsoleFlags {
 
 /** Opens the console of a guest. */
 export abstract class GuestConsoleCommand extends ConsoleCommand {
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
 
   override async run(): Promise<ConsoleReport> {
     const {args, flags} = await this.parse()

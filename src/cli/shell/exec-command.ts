@@ -10,11 +10,11 @@ const EXPLAIN_AFTER_MS = 2000
 
 export const execFlags = {
   shell: Flags.boolean({
-    description: 'Run the arguments as a command line of /bin/sh: pipes, variables, globs.',
+    description: 'Run the command with /bin/sh, so that pipes, variables and globs work.',
   }),
   stdin: Flags.boolean({
     allowNo: true,
-    description: 'Pass stdin to the command [default: if it is not a terminal].',
+    description: 'Pass stdin to the command. On by default when stdin is not a terminal.',
   }),
 }
 
@@ -38,7 +38,10 @@ export interface ExecEnd {
 export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> extends BaseCommand {
   static override strict = false
   static override args = {
-    name: Args.string({description: 'Name or VMID; the command follows after --.', required: true}),
+    name: Args.string({
+      description: 'Name or VMID of the guest, followed by -- and the command to run.',
+      required: true,
+    }),
   }
 
   protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<ExecEnd>

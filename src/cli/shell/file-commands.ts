@@ -8,7 +8,7 @@ import {localSink, localSource, type LocalSink, type LocalSource} from '../proce
 import {GuestService} from '../../services/lookup/guests.js'
 
 export const fileFlags = {
-  timeout: durationFlag({description: 'Stop waiting after this long (exit 124) [default: 30m].'}),
+  timeout: durationFlag({description: 'Maximum time to wait. On timeout, the exit code is 124. Default: 30m.'}),
 }
 
 export interface FileFlags {
@@ -22,15 +22,15 @@ export interface CopiedFile {
   readonly via: string
 }
 
-const name = Args.string({description: 'Name or VMID.', required: true})
+const name = Args.string({description: 'Name or VMID of the guest.', required: true})
 
 /** Copies one file into a guest. */
 export abstract class GuestFilePushCommand extends BaseCommand {
   static override args = {
     name,
-    local: Args.string({description: 'Local file, or - for stdin.', required: true}),
+    local: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
     remote: Args.string({
-      description: 'Absolute path in the guest; with / at the end, a folder.',
+      description: 'Absolute destination path in the guest. End the path with / to copy into a directory.',
       required: true,
     }),
   }
@@ -63,8 +63,8 @@ export abstract class GuestFilePushCommand extends BaseCommand {
 export abstract class GuestFilePullCommand extends BaseCommand {
   static override args = {
     name,
-    remote: Args.string({description: 'Absolute path in the guest.', required: true}),
-    local: Args.string({description: 'Local file or folder, or - for stdout.', required: true}),
+    remote: Args.string({description: 'Absolute path of the file in the guest.', required: true}),
+    local: Args.string({description: 'Local destination file or directory, or - to write to stdout.', required: true}),
   }
 
   protected abstract pull(guest: Guest, path: string, sink: LocalSink, flags: FileFlags): Promise<CopiedFile>

@@ -5,7 +5,7 @@ import {confirm} from '../change.js'
 import {GuestActionCommand, type GuestActionFlags, type GuestPlan} from '../guest/action-command.js'
 
 export const guestsAndSnapshot = {
-  name: Args.string({description: 'Names or VMIDs of guests, and the snapshot.', required: false}),
+  name: Args.string({description: 'Guest name or VMID, followed by the snapshot name.', required: false}),
 }
 
 /** Base of commands that delete snapshots. */

@@ -11,20 +11,26 @@ const flag = (description: string) => Flags.boolean({description})
 const openFlag = (description: string) => Flags.boolean({description, allowNo: true})
 
 export const bwlimitFlag = {
-  bwlimit: textFlag('Bandwidth limits in KiB/s for clone, migration, move, restore or default.', 'restore=102400,…'),
+  bwlimit: textFlag(
+    'Bandwidth limits in KiB/s, as OPERATION=LIMIT pairs. The operations are clone, migration, move, restore and default.',
+    'restore=102400,…',
+  ),
 }
 
 export const nativeFlag = {
-  'print-native': flag('Print the same change as a pvesm command for a shell on a node, and do nothing.'),
+  'print-native': flag('Print the equivalent pvesm command instead of making the change.'),
 }
 
 /** The flags of `storage add` that all types have in common. */
 export function addFlags(type: StorageTypeName) {
   const {content: types, defaultContent} = storageTypeOf(type) ?? {content: [], defaultContent: []}
   return {
-    content: textFlag(`Content types: ${types.join(', ')} [default: ${defaultContent.join(',')}]`, 'TYPE,TYPE'),
-    nodes: textFlag('Restrict the storage to these nodes.', 'NODE,NODE'),
-    disabled: flag('Add the storage, but do not enable it.'),
+    content: textFlag(
+      `Content types that the storage can hold: ${types.join(', ')}. Default: ${defaultContent.join(',')}.`,
+      'TYPE,TYPE',
+    ),
+    nodes: textFlag('Make the storage available only on these nodes.', 'NODE,NODE'),
+    disabled: flag('Add the storage in a disabled state.'),
     ...bwlimitFlag,
     ...dryRunFlag,
     ...nativeFlag,
@@ -33,26 +39,32 @@ export function addFlags(type: StorageTypeName) {
 }
 
 export const sharedFlag = {
-  shared: flag('All nodes have the same contents there; this shares nothing by itself.'),
+  shared: flag(
+    'Mark the storage as shared. All nodes must already see the same data, because Proxmox VE does not sync it.',
+  ),
 }
 
 /** Flags for directories on the nodes. */
 export const directoryFlags = {
-  path: Flags.string({description: 'Path of the directory.', helpValue: 'PATH', required: true}),
+  path: Flags.string({description: 'Path of the directory on the nodes.', helpValue: 'PATH', required: true}),
   'is-mountpoint': textFlag(
-    'Use the storage only while a file system is mounted: yes, no, or the path of the mount point.',
+    'Treat the storage as offline unless a file system is mounted at its path. Pass yes, no, or the path of another mount point.',
     'yes|no|PATH',
   ),
 }
 
 /** Flags for storages that are mounted as a directory. */
 export const folderFlags = {
-  'create-base-path': openFlag('Create the directory if it does not exist (default; Proxmox VE 8).'),
-  'create-subdirs': openFlag('Create a folder for each content type (default; Proxmox VE 8).'),
+  'create-base-path': openFlag(
+    'Create the directory if it does not exist. On by default. The flag requires Proxmox VE 8 or later.',
+  ),
+  'create-subdirs': openFlag(
+    'Create a subdirectory for each content type. On by default. The flag requires Proxmox VE 8 or later.',
+  ),
 }
 
 export const mountFlags = {
-  path: textFlag('Mount point on the nodes [default: /mnt/pve/NAME]', 'PATH'),
+  path: textFlag('Mount point on the nodes. Default: /mnt/pve/NAME.', 'PATH'),
   options: textFlag('Mount options, e.g. vers=4.2.', 'OPTIONS'),
 }
 
@@ -60,20 +72,20 @@ export const mountFlags = {
 export const fileFlags = {
   ...folderFlags,
   preallocation: Flags.string({
-    description: 'Preallocation of new raw and qcow2 images [default: metadata]',
+    description: 'Preallocation mode for new raw and qcow2 images. Default: metadata.',
     options: ['off', 'metadata', 'falloc', 'full'],
   }),
 }
 
 export const formatFlag = {
   format: Flags.string({
-    description: 'Default format of new disks; this program always asks for qcow2.',
+    description: 'Default format for new disks. Unless you specify a format, homelab always creates qcow2 disks.',
     options: ['raw', 'qcow2', 'vmdk'],
   }),
 }
 
 export const chainFlag = {
-  'snapshot-as-volume-chain': openFlag('Keep snapshots as a chain of volumes (Proxmox VE 9).'),
+  'snapshot-as-volume-chain': openFlag('Store snapshots as a chain of volumes. Requires Proxmox VE 9 or later.'),
 }
 
 /** Flags for storages that can hold backups. */
@@ -84,11 +96,14 @@ export const backupFlags = {
 
 export const passwordFlags = {
   'password-stdin': Flags.boolean({description: 'Read the password from stdin.', exclusive: ['password-file']}),
-  'password-file': textFlag('File with the password in its first line (mode 0600).', 'FILE'),
+  'password-file': textFlag(
+    'Read the password from the first line of this file. The file must have mode 0600.',
+    'FILE',
+  ),
 }
 
 export const keyringFlag = {
-  'keyring-file': textFlag('Keyring file of an external Ceph cluster.', 'FILE'),
+  'keyring-file': textFlag('Read the keyring for an external Ceph cluster from this file.', 'FILE'),
 }
 
 export type StorageFlagValues = Readonly<Record<string, unknown>> &

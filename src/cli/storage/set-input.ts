@@ -12,9 +12,9 @@ import type {ChangePreview, StorageSettings} from '../../services/storage/change
 import type {FlagValues} from '../list-command.js'
 
 export const setFlags = {
-  content: textFlag('Content types, e.g. images,iso,backup.', 'TYPE,TYPE'),
-  nodes: textFlag('Restrict the storage to these nodes.', 'NODE,NODE'),
-  'all-nodes': Flags.boolean({description: 'Use the storage on all nodes.', exclusive: ['nodes']}),
+  content: textFlag('Content types that the storage can hold, e.g. images,iso,backup.', 'TYPE,TYPE'),
+  nodes: textFlag('Make the storage available only on these nodes.', 'NODE,NODE'),
+  'all-nodes': Flags.boolean({description: 'Make the storage available on all nodes.', exclusive: ['nodes']}),
   shared: Flags.boolean({...sharedFlag, allowNo: true}),
   ...bwlimitFlag,
   delete: Flags.string({description: 'Reset this option to its default.', helpValue: 'KEY', multiple: true}),

@@ -8,7 +8,7 @@ import {problemsOf} from './table.js'
 /** `storage enable` and `storage disable`. */
 export abstract class StorageSwitchCommand extends BaseCommand {
   static override strict = false
-  static override args = {storage: Args.string({description: 'Names of storages.', required: true})}
+  static override args = {storage: Args.string({description: 'Names of the storages.', required: true})}
   static override flags = {...dryRunFlag, parallel: parallelFlags.parallel}
 
   protected abstract readonly enabled: boolean

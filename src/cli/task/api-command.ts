@@ -15,7 +15,8 @@ type Method = 'delete' | 'get' | 'post' | 'put'
 export const apiFlags = {
   data: Flags.string({
     char: 'd',
-    description: 'Parameter; repeat a key for a list. key=@FILE reads the value from a file, key=@- from stdin.',
+    description:
+      'Add a request parameter. Repeat a key to send a list. Use key=@FILE to read the value from a file, or key=@- for stdin.',
     helpValue: 'key=value',
     multiple: true,
     multipleNonGreedy: true,
@@ -29,15 +30,18 @@ const writeFlags = {
   check: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Check the parameters before they are sent (default).',
+    description: 'Validate the parameters against the API schema before sending the request (default).',
   }),
-  wait: Flags.boolean({description: 'If the answer is a UPID, wait for the task.'}),
+  wait: Flags.boolean({description: 'If the request starts a task, wait for the task to finish.'}),
 }
 
 /** Base of `api get`, `api post`, `api put` and `api delete`: sends a request with this method to any path of the API. */
 export abstract class ApiCommand extends BaseCommand {
   static override args = {
-    path: Args.string({description: 'Path below /api2/json, e.g. /nodes/pve1/status.', required: true}),
+    path: Args.string({
+      description: 'API path without the /api2/json prefix, e.g. /nodes/pve1/status.',
+      required: true,
+    }),
   }
 
   static override flags: Partial<typeof writeFlags> = writeFlags

@@ -7,15 +7,24 @@ import {textFlag} from '../flags.js'
 
 /** Flag of commands that wait for tasks. */
 export const notifyFlag = {
-  'notify-cmd': textFlag('Shell command to run after the wait; the result is in HOMELAB_TASK_….', 'COMMAND'),
+  'notify-cmd': textFlag(
+    'Run this shell command when the wait ends. The HOMELAB_TASK_* environment variables contain the result.',
+    'COMMAND',
+  ),
 }
 
-export const NOTIFY_HELP = `The command of --notify-cmd runs with /bin/sh on this machine, after a failure or a timeout too, but not after Ctrl-C. It gets the result in these variables, never on its command line:
-HOMELAB_TASK_OUTCOME: ok, warnings, failed or timeout; the worst of several tasks.
-HOMELAB_TASK_UPIDS: the tasks, separated by spaces. HOMELAB_TASK_COUNT, HOMELAB_TASK_FAILED: the number of tasks, and of failed ones.
-HOMELAB_TASK_UPID, HOMELAB_TASK_NODE, HOMELAB_TASK_TYPE, HOMELAB_TASK_ID: the first task with that outcome.
-HOMELAB_TASK_EXIT_STATUS: its exit status. HOMELAB_TASK_MESSAGE: the same as a sentence.
-Its output goes to stderr. If it fails, there is a warning, and the exit code does not change.`
+export const NOTIFY_HELP = `Use --notify-cmd to run a local shell command when the wait ends. The command also runs after a failure or timeout, but not after Ctrl-C. It receives the result in these environment variables:
+- HOMELAB_TASK_OUTCOME: the worst outcome of all tasks (ok, warnings, timeout or failed)
+- HOMELAB_TASK_UPIDS: the task IDs, separated by spaces
+- HOMELAB_TASK_COUNT: the number of tasks
+- HOMELAB_TASK_FAILED: the number of failed tasks
+
+These variables describe the first task with the worst outcome:
+- HOMELAB_TASK_UPID, HOMELAB_TASK_NODE, HOMELAB_TASK_TYPE, HOMELAB_TASK_ID: the task and where it ran
+- HOMELAB_TASK_EXIT_STATUS: the task's exit status
+- HOMELAB_TASK_MESSAGE: the result as a readable sentence
+
+The notify command's output goes to stderr. If the notify command fails, homelab prints a warning but keeps its own exit code.`
 
 type Outcome = TaskOutcome | 'timeout'
 const ORDER: readonly Outcome[] = ['ok', 'warnings', 'timeout', 'failed']

@@ -12,11 +12,15 @@ import type {FlagValues} from '../list-command.js'
 
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
-  'image-storage': text('Storage for the downloaded image [default: the only one for imports].', 'STORAGE'),
+  'image-storage': text(
+    'Storage to download the image to. Default: the only storage with the "import" content type.',
+    'STORAGE',
+  ),
   'keep-image': Flags.boolean({
     allowNo: true,
     default: false,
-    description: 'Keep the downloaded image. Existing images are always kept.',
+    description:
+      'Keep the downloaded image after the build. An image that was already on the storage is never deleted.',
   }),
 }
 
@@ -33,25 +37,32 @@ const nodesFlag = Flags.custom<'all' | readonly string[]>({
 })
 
 export const templateBuildFlags = {
-  name: text('Name of the template [default: that of the image].', 'NAME'),
+  name: text('Name of the template. Default: the image name.', 'NAME'),
   nodes: nodesFlag({
     aliases: ['node'],
     description:
-      'Nodes to build the template on; one is enough for nodes with the same shared storage [default: the node with the most free memory].',
+      'Nodes that need the template. Nodes with shared storage share one template. Default: the node with the most free memory.',
   }),
-  storage: text('Storage for the disk [default: from the configuration, or the only one for disks].', 'STORAGE'),
+  storage: text(
+    "Storage for the template's disk. Default: the storage in your config file, or the only storage that can hold disks.",
+    'STORAGE',
+  ),
   ...imageFileFlags,
-  checksum: text('Expected checksum, instead of that of the publisher: sha256:9f86d0….', 'ALGORITHM:DIGEST'),
-  'disk-size': diskSizeFlag({description: 'Size of the disk, e.g. 10GiB [default: as the image].'}),
-  cores: countFlag({description: 'CPU cores [default: 2].', max: 128}),
-  memory: memoryFlag({description: 'Memory, e.g. 4GiB [default: 2GiB].'}),
-  bridge: text('Bridge of the NIC.', 'BRIDGE'),
-  pool: text('Resource pool for the template.', 'POOL'),
-  tag: texts('Tag of the template and its clones; repeatable.', 'TAG'),
+  checksum: text(
+    "Verify the image against this checksum instead of the publisher's, e.g. sha256:9f86d0….",
+    'ALGORITHM:DIGEST',
+  ),
+  'disk-size': diskSizeFlag({description: 'Size of the disk, e.g. 10GiB. Default: the size of the image.'}),
+  cores: countFlag({description: 'Number of CPU cores. Default: 2.', max: 128}),
+  memory: memoryFlag({description: 'Amount of memory, e.g. 4GiB. Default: 2GiB.'}),
+  bridge: text("Bridge for the template's network interface.", 'BRIDGE'),
+  pool: text('Add the template to this resource pool.', 'POOL'),
+  tag: texts('Add a tag to the template, which its clones inherit; repeatable.', 'TAG'),
   agent: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Enable the QEMU guest agent. If the image has none, install it with cloud-init.',
+    description:
+      'Enable the QEMU guest agent. If the image does not include the agent, you must install it yourself, e.g. with cloud-init.',
   }),
 }
 

@@ -7,11 +7,13 @@ import {placementFlags, policyOf} from '../../cli/placement-flags.js'
 import {RebalanceService, type Rebalance as Plan} from '../../services/migration/rebalance.js'
 
 export default class Rebalance extends BaseCommand {
-  static override summary = 'Balance the memory usage of the nodes.'
+  static override summary = 'Migrate guests to balance memory usage across nodes.'
   static override description = [
-    'Plans the moves that help most, shows them with the memory of each node before and after, and asks for confirmation. Running VMs are migrated online, containers are restarted on their new nodes. Each guest moves at most once. Storage, bridges, devices, HA rules and the memory limit are respected at every step; guests that HA keeps together stay.',
-    'The imbalance is the standard deviation of the memory usage of the nodes: the configured memory of all running guests, plus what the node uses beyond that. Moves that lower it by less than one percentage point are left out.',
-    'Everything is checked again before each move. After the first failure, no more moves are started (exit 9 if guests have already moved, 12 if the state of a guest is unknown).',
+    `The command plans the migrations, shows each node's memory usage before and after, and asks for confirmation. Running VMs are live-migrated, and running containers restart on their new node.
+
+Each guest moves at most once, and only to a node with the storage, bridges, devices and memory that it needs. The plan follows your HA rules. Guests that an HA rule keeps together are not moved.`,
+    "Imbalance is measured as the standard deviation of memory usage across nodes. A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. A migration is skipped if it reduces the imbalance by less than one percentage point.",
+    "Each migration is checked again just before it starts. If a migration fails, no further migrations start. The exit code is then 9 if some guests have already moved, or 12 if a guest's state is unknown.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --dry-run',
@@ -26,7 +28,7 @@ export default class Rebalance extends BaseCommand {
     ...dryRunFlag,
     ...confirmFlags,
     ...placementFlags,
-    'max-moves': countFlag({default: 10, description: 'Maximum number of guests to move.', max: 1000}),
+    'max-moves': countFlag({default: 10, description: 'Maximum number of guests to migrate.', max: 1000}),
   }
 
   async run() {

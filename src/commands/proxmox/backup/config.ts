@@ -4,7 +4,7 @@ import {maskSavedConfig, parseSavedConfig} from '../../../domain/backup/saved-co
 import {BackupChangeService} from '../../../services/backup/change.js'
 
 export default class BackupShowConfig extends BackupCommand {
-  static override summary = 'Show the configuration of a guest in a backup.'
+  static override summary = 'Show the guest configuration saved in a backup.'
   static override args = {backup: backupArg}
   static override flags = backupNodeFlag
   static override examples = [

@@ -9,23 +9,30 @@ import {BackupCoverageService, type CoverageReport, type GuestCoverage} from '..
 
 const coverageFlags = {
   ...selectorFlag,
-  'max-age': durationFlag({description: 'Maximum age of the newest backup, e.g. 26h or 8d.'}),
+  'max-age': durationFlag({
+    description: 'Exit with code 10 if a guest has no backup within this duration, e.g. 26h or 8d.',
+  }),
   templates: Flags.boolean({description: 'Include templates.'}),
 }
 
 export default class BackupCoverage extends ListCommand<GuestCoverage, FlagValues<typeof coverageFlags>> {
-  static override summary = 'List guests with their backup jobs and newest backups.'
-  static override description = `Incomplete and damaged backups do not count, nor do safety copies and backups of another guest with the same VMID. JOBS are the enabled backup jobs of a guest.
-With --max-age, the exit code is 10 if a guest has no newer backup, or if that is unknown because a storage or a backup could not be read.`
+  static override summary = 'Check which guests have a recent backup.'
+  static override description = `The output shows each guest's latest backup and the enabled backup jobs that include the guest.
+
+Use --max-age for monitoring. The exit code is then 10 if a guest has no backup within that duration. The exit code is also 10 if an unreadable storage or backup prevents the check.
+
+The check ignores incomplete backups, damaged backups and the safety copies made by "backup restore --in-place". It also ignores backups of a different guest that had the same VMID.`
 
   static override strict = false
-  static override args = {guest: Args.string({description: 'Names or VMIDs [default: all]', required: false})}
+  static override args = {
+    guest: Args.string({description: 'Names or VMIDs of the guests. Default: all guests.', required: false}),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --max-age 26h',
     '<%= config.bin %> <%= command.id %> -l tag=production --max-age 26h --json',
     {
-      description: 'Guests without a backup job',
+      description: 'List the guests that are not in any backup job',
       command: '<%= config.bin %> <%= command.id %> --jq ".[] | select(.jobs == []).name"',
     },
   ]

@@ -10,8 +10,9 @@ import {BackupInventoryService} from '../../../services/backup/find.js'
 
 export default class BackupDelete extends BaseCommand {
   static override summary = 'Delete backups.'
-  static override description =
-    'If one of the backups is protected, none is deleted; this does not apply to safety copies. To delete old backups by a retention policy, use backup prune.'
+  static override description = `If any of the named backups is protected, the command deletes nothing. Safety copies made by "backup restore --in-place" are an exception: you can delete them without removing their protection.
+
+To apply a retention policy instead, use "backup prune".`
   static override hiddenAliases = ['proxmox:backup:rm']
   static override strict = false
   static override args = {backup: backupArg}

@@ -18,11 +18,16 @@ const KINDS = dictionary<string>({
 })
 
 export default class BackupFiles extends BackupCommand {
-  static override summary = 'List the files in a backup on a Proxmox Backup Server.'
-  static override description = `Without a path, the disks and archives of the backup are listed. For the backup of a VM, the node starts a small helper VM, which takes a few seconds. Backups on other storages cannot be listed (exit 8): restore a copy instead.`
+  static override summary = 'List the files in a Proxmox Backup Server backup.'
+  static override description = `Without a path, the command lists the disks and archives in the backup. Browsing a VM backup takes a few seconds, because the node starts a small helper VM.
+
+Only backups on Proxmox Backup Server can be browsed. For other backups, the exit code is 8; use "backup restore --as" to restore them as a new guest instead.`
   static override args = {
     backup: backupArg,
-    path: Args.string({description: 'Path in the backup, starting with a disk or archive.', required: false}),
+    path: Args.string({
+      description: 'Directory to list. The path starts with the name of a disk or archive in the backup.',
+      required: false,
+    }),
   }
 
   static override flags = {...listFlags, ...backupNodeFlag}

@@ -10,25 +10,29 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupList extends BaseCommand<Backup[]> {
   static override summary = 'List backups.'
-  static override description = `Lists the backups on all storages. Name deleted guests by their VMID. If a storage cannot be listed, there is a warning.`
+  static override description =
+    'By default, the command lists the backups of all guests on all storages. To list the backups of a deleted guest, pass its VMID. Storages that cannot be read are skipped with a warning.'
   static override hiddenAliases = ['proxmox:backup:ls']
   static override strict = false
-  static override args = {guest: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args = {guest: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> web --storage nas',
     '<%= config.bin %> <%= command.id %> --older-than 90d --columns volume,time,sizeBytes',
-    {description: 'Volumes only, for scripts', command: '<%= config.bin %> <%= command.id %> 101 -o name'},
+    {description: 'Print only the volume IDs', command: '<%= config.bin %> <%= command.id %> 101 -o name'},
   ]
 
   static override flags = {
     ...listFlags,
     ...selectorFlag,
     ...backupPlaceFlags,
-    'older-than': durationFlag({description: 'Older than, e.g. 30d.'}),
-    'newer-than': durationFlag({description: 'Newer than, e.g. 24h.'}),
+    'older-than': durationFlag({description: 'Show only backups older than this duration, e.g. 30d.'}),
+    'newer-than': durationFlag({description: 'Show only backups newer than this duration, e.g. 24h.'}),
     type: Flags.string({description: 'Filter by guest type.', options: ['qemu', 'lxc']}),
-    protected: Flags.boolean({allowNo: true, description: 'Protected backups, or with --no-protected the others.'}),
+    protected: Flags.boolean({
+      allowNo: true,
+      description: 'Show only protected backups. Use --no-protected to show only unprotected backups.',
+    }),
   }
 
   async run(): Promise<Backup[]> {

@@ -4,11 +4,11 @@ import {readStdin} from '../../../cli/process/read-file.js'
 import {BackupChangeService, type BackupDetails, type ChangedBackup} from '../../../services/backup/change.js'
 
 export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBackup> {
-  static override summary = 'Show or change the notes of a backup.'
+  static override summary = "Show or edit a backup's notes."
   static override args = {
     backup: backupArg,
     text: Args.string({
-      description: 'New notes, or - for stdin; by default the notes are shown.',
+      description: 'New notes, or - to read them from stdin. Omit this argument to print the current notes.',
       required: false,
     }),
   }
@@ -18,7 +18,7 @@ export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBa
     '<%= config.bin %> <%= command.id %> web@latest',
     '<%= config.bin %> <%= command.id %> web@latest "before the upgrade"',
     {
-      description: 'Several lines',
+      description: 'Set multi-line notes from stdin',
       command: 'printf "web\\nbefore 2.0\\n" | <%= config.bin %> <%= command.id %> web@latest -',
     },
   ]

@@ -3,9 +3,12 @@ import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/back
 import {BackupChangeService, type ChangedBackup} from '../../../services/backup/change.js'
 
 export default class BackupProtect extends BackupCommand<ChangedBackup> {
-  static override summary = 'Protect a backup from being pruned or deleted.'
+  static override summary = 'Protect a backup from pruning and deletion.'
   static override args = {backup: backupArg}
-  static override flags = {...backupNodeFlag, off: Flags.boolean({description: 'Remove the protection.'})}
+  static override flags = {
+    ...backupNodeFlag,
+    off: Flags.boolean({description: 'Remove the protection from the backup.'}),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %> web@latest',
     '<%= config.bin %> <%= command.id %> nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst --off',

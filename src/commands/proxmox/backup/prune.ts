@@ -22,15 +22,21 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'
-  static override description = `The policy applies to each guest and storage separately; without one, that of each storage is used. The server decides which backups to delete; its decision is checked and shown, and you are asked to confirm it. Protected backups and renamed archives are kept.
-Name deleted guests by their VMID; --all includes them.`
+  static override description = `Set the retention policy with the --keep flags, or omit them to use each storage's own policy. The policy applies separately to each guest on each storage.
+
+Proxmox VE selects the backups to delete. The command checks that selection against the policy, shows it, and asks for confirmation. Protected backups and renamed backup files are always kept.
+
+To prune the backups of a deleted guest, pass its VMID or use --all.`
   static override strict = false
-  static override args = {guest: Args.string({description: 'Names or VMIDs.', required: false})}
+  static override args = {guest: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override examples = [
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> web --keep-last 3 --dry-run'},
+    {
+      description: 'Preview which backups would be deleted',
+      command: '<%= config.bin %> <%= command.id %> web --keep-last 3 --dry-run',
+    },
     '<%= config.bin %> <%= command.id %> --all --storage nas --keep-daily 7 --keep-weekly 4 --yes',
     {
-      description: 'With the policy of the storage',
+      description: "Apply the storage's own retention policy",
       command: '<%= config.bin %> <%= command.id %> -l tag=dev --storage nas',
     },
   ]
@@ -39,7 +45,9 @@ Name deleted guests by their VMID; --all includes them.`
     ...selectorFlags,
     ...backupPlaceFlags,
     ...keepFlags,
-    'trust-server': Flags.boolean({description: 'Prune even if the decision of the server is unexpected.'}),
+    'trust-server': Flags.boolean({
+      description: 'Prune even if Proxmox VE selects different backups than homelab expects.',
+    }),
     ...confirmFlags,
     ...dryRunFlag,
     ...alwaysWaitFlags,

@@ -14,14 +14,22 @@ import {BackupRestoreService} from '../../../services/backup/restore.js'
 
 export default class BackupRestore extends BaseCommand {
   static override summary = 'Restore a VM or container from a backup.'
-  static override description = `A copy (--as, --vmid) never affects the original: it gets new MAC addresses and disconnected NICs, mounts no directories of the node, and does not start at boot, unless you choose otherwise. With its own VMID, which must be free, a deleted guest is restored as it was.
-With --in-place, the guest is stopped (--stop), backed up and overwritten; its snapshots are lost. That backup is a safety copy: it is protected, and GUEST@latest never means it; restore or delete it by its volume.
-Name a deleted guest by its VMID, or by the first line of the notes of its backups.
-All disks come from the backup. The disks of a VM go to one storage, or each to its original one; those of a container to any storage.`
+  static override description = `You can restore a backup in three ways:
+- As a new guest: use --as NAME, or --vmid with a new VMID.
+- Over the original guest: use --in-place.
+- To bring back a deleted guest unchanged: use --vmid with its old VMID.
+
+Restoring as a new guest never affects the original. The new guest gets new MAC addresses. By default, its network is disconnected, its bind mounts are dropped, and it does not start at boot.
+
+An in-place restore overwrites the guest and deletes its snapshots. Add --stop if the guest is running. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy.
+
+To refer to a deleted guest, use its VMID or the first line of its backup notes, which is usually its name.
+
+Every disk in the backup is restored. A VM's disks go either to their original storages or all to one storage. A container's disks can each go to a different storage.`
   static override args = {backup: backupArg}
   static override examples = [
     {
-      description: 'Restore a copy next to the original',
+      description: 'Restore as a new guest and keep the original',
       command: '<%= config.bin %> <%= command.id %> web@latest --as web-test --start',
     },
     '<%= config.bin %> <%= command.id %> dns@2026-01-31 --as dns-old --storage local-lvm --bridge vmbr9 --memory 512MiB',
@@ -30,11 +38,11 @@ All disks come from the backup. The disks of a VM go to one storage, or each to 
       command: '<%= config.bin %> <%= command.id %> 101@latest --vmid 101 --start',
     },
     {
-      description: 'Restore the state of the last backup',
+      description: 'Overwrite a guest with its latest backup',
       command: '<%= config.bin %> <%= command.id %> web@latest --in-place --stop',
     },
     {
-      description: 'Preview',
+      description: 'Preview the steps of the restore',
       command: '<%= config.bin %> <%= command.id %> web@latest --in-place --stop --dry-run',
     },
   ]

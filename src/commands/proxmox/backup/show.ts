@@ -2,7 +2,7 @@ import {backupArg, BackupCommand, backupFields, backupNodeFlag} from '../../../c
 import {BackupChangeService, type BackupDetails} from '../../../services/backup/change.js'
 
 export default class BackupShow extends BackupCommand<BackupDetails> {
-  static override summary = 'Show a backup.'
+  static override summary = 'Show the details of a backup.'
   static override args = {backup: backupArg}
   static override flags = backupNodeFlag
   static override examples = [

@@ -1,13 +1,13 @@
 import {FileUploadCommand} from '../../../cli/file/upload-command.js'
 
 export default class ImageUpload extends FileUploadCommand {
-  static override summary = 'Upload a disk image.'
+  static override summary = 'Upload a disk image to a storage.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --storage local --node pve2',
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --checksum-file SHA256SUMS',
     {
       command: 'xz -dc haos.qcow2.xz | <%= config.bin %> <%= command.id %> - --name haos.qcow2 --storage local',
-      description: 'From a pipe',
+      description: 'Upload from stdin',
     },
   ]
 }

@@ -6,6 +6,6 @@ export default class IsoList extends FileListCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --node pve1 --sort sizeBytes:desc',
-    {command: '<%= config.bin %> <%= command.id %> --jq ".[].volume"', description: 'Volume ids, as VMs use them'},
+    {command: '<%= config.bin %> <%= command.id %> --jq ".[].volume"', description: 'Print only the volume IDs'},
   ]
 }

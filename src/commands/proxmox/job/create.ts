@@ -37,12 +37,15 @@ const guestQuestions: readonly Question[] = [
 ]
 
 export default class JobCreate extends BaseCommand {
-  static override summary = 'Create a backup job.'
-  static override description = `Name guests by name or VMID, or use --all or --pool. --dry-run shows the next runs of the schedule. By default, backups are made in snapshot mode, compressed with zstd, and have the name of the guest as notes.
-If the storage is missing on a node with guests of the job, a warning says so: the job would fail there.`
+  static override summary = 'Create a scheduled backup job.'
+  static override description = `Select the guests to back up by name or VMID, or use --all or --pool. Add --dry-run to see when the job would run.
+
+By default, the job uses snapshot mode and zstd compression, and saves the guest name in each backup's notes.
+
+The command warns you if a selected guest is on a node that cannot access the storage, because that guest's backup would fail.`
 
   static override strict = false
-  static override args = {guest: Args.string({description: 'Names or VMIDs of guests.', required: false})}
+  static override args = {guest: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override examples = [
     '<%= config.bin %> <%= command.id %> web db --id nightly --schedule "02:00" --storage nas --keep keep-daily=7,keep-weekly=4',
     '<%= config.bin %> <%= command.id %> --all --exclude scratch --schedule "sat 03:00" --storage pbs --keep-last 3',
@@ -50,11 +53,11 @@ If the storage is missing on a node with guests of the job, a warning says so: t
   ]
 
   static override flags = {
-    id: textFlag('Id of the job [default: random]', 'ID'),
+    id: textFlag('ID of the new job. Default: a random ID.', 'ID'),
     schedule: Flags.string({...scheduleFlag, required: true}),
-    storage: Flags.string({description: 'Storage for the backups.', helpValue: 'STORAGE', required: true}),
+    storage: Flags.string({description: 'Storage to write the backups to.', helpValue: 'STORAGE', required: true}),
     ...jobFlags,
-    disable: Flags.boolean({description: 'Create the job, but do not enable it.'}),
+    disable: Flags.boolean({description: 'Create the job in a disabled state.'}),
     ...dryRunFlag,
   }
 

@@ -5,9 +5,9 @@ import {confirmFlags, dryRunFlag} from '../../../cli/flags.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobDelete extends BaseCommand {
-  static override summary = 'Delete backup jobs; their backups are kept.'
+  static override summary = 'Delete backup jobs but keep their backups.'
   static override strict = false
-  static override args = {job: Args.string({description: 'Ids of the jobs.', required: true})}
+  static override args = {job: Args.string({description: 'IDs of the backup jobs.', required: true})}
   static override hiddenAliases = ['proxmox:job:rm']
   static override examples = [
     '<%= config.bin %> <%= command.id %> nightly',

@@ -14,12 +14,13 @@ const nextFlags = {
 }
 
 export default class JobNext extends ListCommand<PlannedRun, FlagValues<typeof nextFlags>> {
-  static override summary = 'List the next runs of backup jobs.'
-  static override description = `A job runs by the clock of each node with guests of the job; if the nodes are in several time zones, each zone has its own line. Without ids, all enabled jobs are listed.
-To test a schedule without a job, use --schedule.`
+  static override summary = 'List the upcoming runs of backup jobs.'
+  static override description = `By default, the command lists the runs of all enabled jobs. Use --schedule to test a schedule before you create a job.
+
+Each node runs a job in its own local time. If your nodes are in different time zones, the output has one line per time zone.`
 
   static override strict = false
-  static override args = {job: Args.string({description: 'Ids of the jobs.', required: false})}
+  static override args = {job: Args.string({description: 'IDs of the backup jobs.', required: false})}
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nightly --count 3',

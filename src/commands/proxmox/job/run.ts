@@ -6,11 +6,12 @@ import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobRun extends BackupRunCommand {
   static override summary = 'Run a backup job now.'
-  static override description = `Backs up the guests of the job like "backup run", each in its own task, with the retention, notes, mode and notifications of the job.
-Disabled jobs can be run too; the schedule does not change.`
+  static override description = `The command backs up the job's guests with the job's mode, retention, notes and notification settings. Each guest is backed up in a separate task.
+
+You can also run a disabled job. A manual run does not affect the job's schedule.`
 
   static override strict = true
-  static override args = {job: Args.string({description: 'Id of the job.', required: true})}
+  static override args = {job: Args.string({description: 'ID of the backup job.', required: true})}
   static override examples = [
     '<%= config.bin %> <%= command.id %> nightly',
     '<%= config.bin %> <%= command.id %> nightly --dry-run',

@@ -8,13 +8,19 @@ import {defined} from '../../../domain/defined.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobSet extends BaseCommand {
-  static override summary = 'Change a backup job.'
-  static override description = `Guests after the id replace the list of guests; --add and --remove change it. A list of guests, --all and --pool replace each other.
-If another user changes the job at the same time, the exit code is 6.`
+  static override summary = 'Update a backup job.'
+  static override description = `Use --add and --remove to edit the job's guest list. To replace the whole list, name the guests after the job ID.
+
+A job selects its guests in one of three ways: a guest list, --all or --pool. Setting one of these replaces the previous selection.
+
+The exit code is 6 if someone else changes the job at the same time.`
 
   static override strict = false
   static override args = {
-    job: Args.string({description: 'Id of the job, and optionally the guests to back up.', required: true}),
+    job: Args.string({
+      description: 'ID of the backup job, optionally followed by a new list of guests.',
+      required: true,
+    }),
   }
 
   static override examples = [
@@ -26,7 +32,7 @@ If another user changes the job at the same time, the exit code is 6.`
 
   static override flags = {
     schedule: Flags.string(scheduleFlag),
-    storage: textFlag('Storage for the backups.', 'STORAGE'),
+    storage: textFlag('Storage to write the backups to.', 'STORAGE'),
     ...jobGuestFlags,
     ...jobFlags,
     enable: Flags.boolean({description: 'Enable the job.', exclusive: ['disable']}),

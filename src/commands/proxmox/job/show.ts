@@ -4,8 +4,8 @@ import {guestNames, jobColumns} from '../../../cli/job/table.js'
 import {BackupJobService, type JobDetails} from '../../../services/job/jobs.js'
 
 export default class JobShow extends BaseCommand<JobDetails> {
-  static override summary = 'Show the settings and guests of a backup job, and excluded disks.'
-  static override args = {job: Args.string({description: 'Id of the job.', required: true})}
+  static override summary = "Show a backup job's settings, guests and excluded disks."
+  static override args = {job: Args.string({description: 'ID of the backup job.', required: true})}
   static override examples = ['<%= config.bin %> <%= command.id %> nightly']
 
   async run(): Promise<JobDetails> {

@@ -3,7 +3,7 @@ import {GuestCloneCommand} from '../../../cli/create/clone-command.js'
 export default class LxcClone extends GuestCloneCommand {
   static override summary = 'Clone a container or template.'
   static override description =
-    'A running container can only be cloned from a snapshot. A container is locked while it is cloned: a second clone waits for the first.'
+    'To clone a running container, take a snapshot and pass it with --snapshot. Cloning locks the source container, so a second clone waits until the first has finished.'
 
   static override hiddenAliases = ['proxmox:ct:clone']
   static override examples = [

@@ -3,8 +3,8 @@ import {GuestConsoleCommand} from '../../../cli/shell/console-command.js'
 export default class LxcConsole extends GuestConsoleCommand {
   static override summary = 'Open the console of a container.'
   static override description = [
-    'Keys go to the container as they are, Ctrl-C too; Ctrl-] leaves, and programs keep running. The console asks for a login.',
-    'Exit code 0 when the console was left or has ended, 3 when the connection broke. Before Proxmox VE 9 a console takes no API token but a login with a password.',
+    "The console shows the container's login prompt. Press Ctrl-] to disconnect; programs in the container keep running. All other keys, including Ctrl-C, go to the container.",
+    'Before Proxmox VE 9, consoles require a password login and do not accept API tokens. The exit code is 0 when the session ends normally, and 3 if the connection is lost.',
   ].join('\n\n')
   static override hiddenAliases = ['proxmox:ct:console']
   static override examples = [
@@ -12,7 +12,7 @@ export default class LxcConsole extends GuestConsoleCommand {
     '<%= config.bin %> <%= command.id %> dns --escape ctrl-a',
     {
       command: 'echo | <%= config.bin %> <%= command.id %> dns --stdin',
-      description: 'Press Enter and print the answer',
+      description: 'Send Enter to the console and print the response',
     },
   ]
 

@@ -6,15 +6,23 @@ import {ContainerCreateService} from '../../../services/clone/create.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
-  static override description = `TEMPLATE is a container template file: its volume (local:vztmpl/…), its name, or the first words of it, e.g. debian-12 for debian-12-standard_12.7-1_amd64.tar.zst. The newest version is used. It can also be a container that was converted to a template, by name or VMID.
+  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching file, such as debian-12-standard_12.7-1_amd64.tar.zst. You can also pass a full file name or a volume ID.
 
-By default the container is unprivileged and has one NIC on vmbr0 with DHCP, 512 MiB of memory and 8 GiB of disk. A clone of a template keeps its settings unless you change them; --net and --mount add to them.
+By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. It gets one network interface on vmbr0, configured by DHCP.
 
-Values come from flags, then from the file (-f), the machine class (--class), and the configuration: its nodes, then its defaults.`
+To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. The clone keeps the template's settings unless you override them. The --net and --mount flags add devices to the clone.
+
+Settings are taken from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
   static override hiddenAliases = ['proxmox:ct:create']
   static override args = {
-    name: Args.string({description: 'Name of the container; can be in the file instead.', required: false}),
-    template: Args.string({description: 'Template.', required: false}),
+    name: Args.string({
+      description: 'Name of the new container. Optional if the file passed with -f sets the name.',
+      required: false,
+    }),
+    template: Args.string({
+      description: 'Template file or template container to create the container from.',
+      required: false,
+    }),
   }
 
   static override examples = [
@@ -22,29 +30,32 @@ Values come from flags, then from the file (-f), the machine class (--class), an
     '<%= config.bin %> <%= command.id %> dns debian-12 --node pve2 --ip 192.0.2.53/24 --gateway 192.0.2.1 --dns 192.0.2.1',
     '<%= config.bin %> <%= command.id %> files debian-12 --memory 2GiB --mount nas:200GiB,mp=/srv/files,backup',
     {
-      description: 'Download the template first, and add your SSH key',
+      description: 'Download the template and add your SSH key',
       command: '<%= config.bin %> <%= command.id %> cache alpine-3.20 --download --ssh-key ~/.ssh/id_ed25519.pub',
     },
     {
-      description: 'From an OCI image (Proxmox VE 9.1 and later)',
+      description: 'Create a container from an OCI image (Proxmox VE 9.1 or later)',
       command: '<%= config.bin %> <%= command.id %> web --oci docker.io/library/nginx:1.27',
     },
     {
-      description: 'Clone a container template, and wait for an IP address',
+      description: 'Clone a template container and wait for its IP address',
       command: '<%= config.bin %> <%= command.id %> web web-base --start --wait-for ip4',
     },
     {
-      description: 'Three containers, spread over the nodes',
+      description: 'Create three containers, spread across the nodes',
       command: '<%= config.bin %> <%= command.id %> runner debian-12 --count 3 --start',
     },
     '<%= config.bin %> <%= command.id %> -f dns.yaml --memory 1GiB',
     {
-      description: 'Password of root from a password manager',
+      description: 'Read the root password from a password manager',
       command: 'pass show dns | <%= config.bin %> <%= command.id %> dns debian-12 --password-stdin',
     },
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> dns debian-12 --dry-run'},
     {
-      description: 'Print the commands for a shell on the node',
+      description: 'Preview the container without creating it',
+      command: '<%= config.bin %> <%= command.id %> dns debian-12 --dry-run',
+    },
+    {
+      description: 'Print the equivalent Proxmox VE commands without running them',
       command: '<%= config.bin %> <%= command.id %> dns debian-12 --print-native',
     },
   ]

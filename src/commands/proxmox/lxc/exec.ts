@@ -10,14 +10,16 @@ interface LxcExecFlags extends ExecFlags {
 }
 
 export default class LxcExec extends GuestExecCommand<LxcExecFlags> {
-  static override summary = 'Run a command in a container, over SSH to its node.'
-  static override description = `Proxmox VE has no API for this: your own ssh logs in to the node as root, and "pct exec" runs the command as root, without a shell. SSH settings for the nodes are in the context:
+  static override summary = 'Run a command in a container (requires SSH to the node).'
+  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root. Add --shell to use pipes, variables or globs.
 
-    ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
+By default, homelab logs in as root at the node's cluster address. Other SSH users need sudo access to pct. To change the SSH settings, add an ssh section to the context in your config file:
 
-By default, ssh connects to the address that the cluster knows. A user other than root needs sudo for pct.
+  ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
 
-stdin, stdout and stderr are passed through unchanged. The exit code is that of the command, except 255, which means that ssh failed (exit 3). Errors of homelab itself start with "error:" on stderr, and have "error" instead of "exitCode" in JSON. On a terminal, the command gets one too.`
+Input and output pass through unchanged, and interactive programs work when you run homelab in a terminal.
+
+The exit code is your command's exit code. The exception is 255, which counts as an SSH failure and becomes exit code 3. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".`
 
   static override hiddenAliases = ['proxmox:ct:exec']
   static override examples = [
@@ -31,7 +33,7 @@ stdin, stdout and stderr are passed through unchanged. The exit code is that of 
     ...execFlags,
     tty: Flags.boolean({
       allowNo: true,
-      description: 'Allocate a terminal [default: if stdin and stdout are terminals].',
+      description: 'Allocate a pseudo-terminal. On by default when stdin and stdout are terminals.',
     }),
   }
 

@@ -1,7 +1,7 @@
 import {GuestListCommand} from '../../../cli/guest/list-command.js'
 
 export default class LxcList extends GuestListCommand {
-  static override summary = 'List the containers of all nodes, templates included.'
+  static override summary = 'List containers on all nodes, including templates.'
   static override hiddenAliases = ['proxmox:lxc:ls', 'proxmox:ct:list', 'proxmox:ct:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

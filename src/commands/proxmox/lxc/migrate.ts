@@ -1,8 +1,9 @@
 import {GuestMigrateCommand, lxcMigrateFlags} from '../../../cli/guest/migrate-command.js'
 
 export default class LxcMigrate extends GuestMigrateCommand {
-  static override summary = 'Migrate containers to another node; running ones are restarted.'
-  static override description = 'A running container needs --restart: it is shut down, migrated and started again.'
+  static override summary = 'Migrate containers to another node.'
+  static override description =
+    'Containers cannot be live-migrated. To migrate a running container, pass --restart. The container then shuts down and starts again on the target node.'
   static override hiddenAliases = ['proxmox:ct:migrate']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --to pve2 --restart',

@@ -1,7 +1,7 @@
 import {GuestPowerCommand, restartFlags} from '../../../cli/guest/power-command.js'
 
 export default class LxcReboot extends GuestPowerCommand {
-  static override summary = 'Reboot containers, which also applies pending changes.'
+  static override summary = 'Reboot containers and apply their pending changes.'
   static override hiddenAliases = ['proxmox:ct:reboot']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

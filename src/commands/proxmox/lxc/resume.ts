@@ -1,7 +1,7 @@
 import {UnavailableCommand} from '../../../cli/unavailable-command.js'
 
 export default class LxcResume extends UnavailableCommand {
-  static override summary = 'Explain why containers cannot be suspended.'
+  static override summary = 'Explain why containers cannot be suspended or resumed.'
   static override hiddenAliases = ['proxmox:ct:resume']
   static override examples = ['<%= config.bin %> <%= command.id %> dns']
 

@@ -1,7 +1,7 @@
 import {GuestShowCommand} from '../../../cli/guest/show-command.js'
 
 export default class LxcShow extends GuestShowCommand {
-  static override summary = 'Show the status and configuration of a container.'
+  static override summary = "Show a container's status and configuration."
   static override hiddenAliases = ['proxmox:ct:show']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

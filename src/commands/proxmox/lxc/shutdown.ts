@@ -1,7 +1,7 @@
 import {GuestPowerCommand, shutdownFlags} from '../../../cli/guest/power-command.js'
 
 export default class LxcShutdown extends GuestPowerCommand {
-  static override summary = 'Shut down containers.'
+  static override summary = 'Shut down containers gracefully.'
   static override hiddenAliases = ['proxmox:ct:shutdown']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

@@ -1,9 +1,10 @@
 import {GuestSshCommand} from '../../../cli/guest/ssh-command.js'
 
 export default class LxcSsh extends GuestSshCommand {
-  static override summary = 'Log in to a container with ssh, or run a command there.'
-  static override description =
-    'Uses your own ssh with its configuration, keys and known hosts, and the address from "lxc ip". Arguments after -- are passed to ssh after the address: options and a command. The exit code is that of the command, or 255 if ssh failed.'
+  static override summary = 'Connect to a container over SSH.'
+  static override description = `The command looks up the container's IP address and runs your ssh client, with your usual SSH configuration and keys. Put ssh options or a remote command after --.
+
+The exit code is the remote command's exit code, or 255 if ssh fails.`
   static override hiddenAliases = ['proxmox:ct:ssh']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --user root',

@@ -1,7 +1,7 @@
 import {GuestPowerCommand, powerFlags} from '../../../cli/guest/power-command.js'
 
 export default class LxcStop extends GuestPowerCommand {
-  static override summary = 'Stop containers immediately, without a shutdown.'
+  static override summary = 'Stop containers immediately, without a graceful shutdown.'
   static override hiddenAliases = ['proxmox:ct:stop']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

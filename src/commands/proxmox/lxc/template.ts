@@ -1,7 +1,7 @@
 import {GuestTemplateCommand} from '../../../cli/guest/template-command.js'
 
 export default class LxcTemplate extends GuestTemplateCommand {
-  static override summary = 'Convert containers to templates (cannot be undone).'
+  static override summary = 'Permanently convert containers to templates.'
   static override hiddenAliases = ['proxmox:ct:template']
   static override examples = [
     '<%= config.bin %> <%= command.id %> debian-base',

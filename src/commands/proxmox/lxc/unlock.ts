@@ -1,12 +1,16 @@
 import {GuestUnlockCommand} from '../../../cli/guest/unlock-command.js'
 
 export default class LxcUnlock extends GuestUnlockCommand {
-  static override summary = 'Explain why containers are locked, and remove stale locks.'
-  static override description =
-    'A lock belongs to a task. While the task is running, the lock is not removed. The API cannot unlock containers, so the command to run on the node is printed.'
+  static override summary = 'Diagnose locked containers and show how to unlock them.'
+  static override description = `Proxmox VE locks a container during tasks such as backups and migrations. This command shows why a container is locked and whether the task is still running.
+
+The Proxmox VE API cannot unlock containers. For a stale lock, homelab prints the unlock command for you to run on the node.`
   static override hiddenAliases = ['proxmox:ct:unlock']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
-    {description: 'List what the locks mean', command: '<%= config.bin %> <%= command.id %> --all --dry-run'},
+    {
+      description: 'Explain all locks without removing them',
+      command: '<%= config.bin %> <%= command.id %> --all --dry-run',
+    },
   ]
 }

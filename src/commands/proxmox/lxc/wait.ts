@@ -1,17 +1,19 @@
 import {GuestWaitCommand} from '../../../cli/guest/wait-command.js'
 
 export default class LxcWait extends GuestWaitCommand {
-  static override summary = 'Wait until containers are running or reachable.'
-  static override description = `Conditions:
-- running, stopped: status of the container
-- lock-free: no backup, migration or snapshot locks it
-- ip4, ip6: it has such an address
-- tcp:53: the port accepts connections from here
-- http:/health: a GET request returns a status below 400; certificates are not checked; also http:8080/health, https:/health, https:8443/health
-- https://app.lan/health: the same for a full URL, with its certificate checked
+  static override summary = 'Wait for containers to start, stop or become reachable.'
+  static override description = `Pass one or more conditions with --for:
+- running, stopped: the container has this status
+- lock-free: the container is not locked by a backup, migration or snapshot
+- ip4, ip6: the container has an IPv4 or IPv6 address
+- tcp:53: the port accepts connections from this machine
+- http:/health, http:8080/health: a GET request to the container returns a status below 400
+- https:/health, https:8443/health: the same check over HTTPS, without certificate verification
+- https://app.lan/health: the same check for a full URL, with certificate verification
 
-Exit code 124 means that the time is up, 10 that a condition can no longer be met: the container was deleted.
-For a stopped container, the command waits until it is started.`
+If the container is stopped, the command keeps waiting but does not start it.
+
+The exit code is 124 on timeout, and 10 if the container is deleted during the wait.`
   static override hiddenAliases = ['proxmox:ct:wait']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --for tcp:53',

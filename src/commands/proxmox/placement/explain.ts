@@ -12,20 +12,27 @@ type SpecPlacement = PlacementReport & {readonly name: string}
 type Outcome = GuestPlacement | readonly SpecPlacement[]
 
 export default class PlacementExplain extends BaseCommand<Outcome> {
-  static override summary = 'Explain on which node a guest fits best.'
-  static override description = `Shows the score of each node, or why it is not eligible.
+  static override summary = 'Show which node is best for a guest, and why.'
+  static override description = `The command scores each eligible node and explains why the other nodes are ruled out. Pass a guest file instead of a name to see where "vm create -f" would put a new VM. Add --type lxc if the file defines a container.
 
-A node is not eligible if it is offline or in maintenance, if it has no matching storage, bridge or mapped device, if an HA rule forbids it, or if its memory usage \
-would exceed the limit: --memory-ceiling, else placement.memoryCeiling of the context, else 90 %. The usage is the configured memory of all running guests, plus what the node uses beyond that.
+A node is ruled out if:
+- the node is offline or in maintenance mode
+- the node lacks a storage, bridge or mapped device that the guest needs
+- an HA rule keeps the guest off the node
+- the guest would push the node's memory usage over the limit
 
-Score: memory 100 (free memory afterwards), spread 30 (apart from guests with similar names, e.g. web-1 and web-2, or the same tags), affinity 20 (preferred by an HA rule), \
-cpu 20 (idle CPUs), stay 10 (the current node).
+A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. The limit is 90% unless you set --memory-ceiling, or placement.memoryCeiling in your context.
 
-For a spec file, shows where "vm create -f" would create the guest, or "lxc create -f" with --type lxc.`
+The score combines five weighted factors:
+- memory (100): free memory after placing the guest
+- spread (30): separation from guests with the same tags or similar names, such as web-1 and web-2
+- affinity (20): an HA rule prefers the node
+- cpu (20): idle CPU capacity
+- stay (10): the guest is already on the node`
 
   static override args = {
     name: Args.string({
-      description: 'Name or VMID of a guest, or spec file of a new one (.yaml or .json).',
+      description: 'Name or VMID of an existing guest, or a .yaml or .json file that defines a new guest.',
       required: false,
       ignoreStdin: true,
     }),
@@ -33,21 +40,24 @@ For a spec file, shows where "vm create -f" would create the guest, or "lxc crea
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
-    {description: 'Check a single node', command: '<%= config.bin %> <%= command.id %> web --to pve2'},
+    {
+      description: 'Check whether a guest fits on one node',
+      command: '<%= config.bin %> <%= command.id %> web --to pve2',
+    },
     '<%= config.bin %> <%= command.id %> db --with-local-disks --memory-ceiling 80',
-    {description: 'Check a new VM', command: '<%= config.bin %> <%= command.id %> web.yaml'},
+    {description: 'Show where a new VM would be created', command: '<%= config.bin %> <%= command.id %> web.yaml'},
     '<%= config.bin %> <%= command.id %> web --jq ".rejected[].reason"',
   ]
 
   static override flags = {
     file: Flags.string({
       char: 'f',
-      description: 'Spec file of a new guest, - for stdin.',
+      description: 'Read the definition of a new guest from this file, or - for stdin.',
       helpValue: 'FILE',
     }),
-    to: textFlag('Check only this node; fails if it is not eligible.', 'NODE'),
+    to: textFlag('Check only this node, and fail if the guest cannot run there.', 'NODE'),
     type: Flags.option({
-      description: 'Type of guest in the spec file.',
+      description: 'Type of guest that the file defines.',
       options: ['vm', 'lxc'] as const,
       default: 'vm',
     })(),

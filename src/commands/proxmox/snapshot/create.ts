@@ -22,7 +22,9 @@ interface CreateFlags extends GuestActionFlags {
 
 export default class SnapshotCreate extends GuestActionCommand<CreateFlags, CreatedSnapshot, SnapshotPreview> {
   static override summary = 'Take snapshots of VMs and containers.'
-  static override description = `The last argument is the name of the snapshot, those before it are guests. With --name, all arguments are guests. A single argument is a guest, and its snapshot is named ${DEFAULT_NAME_PATTERN}. Names can contain {name}, {vmid}, {date} and {time}. Snapshots with {date} or {time} in their name count as automatic (homelab:auto in the description): only these are deleted by "snapshot prune".`
+  static override description = `Pass one or more guests, followed by the snapshot name. You can also set the name with --name. If you pass a single guest and no name, the snapshot is named ${DEFAULT_NAME_PATTERN}.
+
+Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A snapshot named with {date} or {time} is marked as automatic, by adding homelab:auto to its description. By default, "snapshot prune" deletes only automatic snapshots.`
   static override usage = '<%= command.id %> GUEST... [NAME] [--name PATTERN] [-l key=value...] [--all] [--ram]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade --description "Debian 12 to 13"',
@@ -35,13 +37,20 @@ export default class SnapshotCreate extends GuestActionCommand<CreateFlags, Crea
     ...guestActionFlags,
     ...nativeFlag,
     name: textFlag('Name of the snapshot, e.g. nightly-{date}.', 'PATTERN'),
-    description: Flags.string({char: 'd', description: 'Notes.', helpValue: 'TEXT'}),
+    description: Flags.string({
+      char: 'd',
+      description: 'Description, shown as notes in the Proxmox VE web UI.',
+      helpValue: 'TEXT',
+    }),
     ram: Flags.boolean({
       allowNo: true,
       default: false,
-      description: 'Include the memory of running VMs.',
+      description: 'Also save the memory state of running VMs.',
     }),
-    automatic: Flags.boolean({allowNo: true, description: 'Allow "snapshot prune" to delete it.'}),
+    automatic: Flags.boolean({
+      allowNo: true,
+      description: 'Mark the snapshot as automatic, so that "snapshot prune" can delete it.',
+    }),
   }
 
   protected readonly verb = 'take a snapshot of'

@@ -16,8 +16,9 @@ interface DeleteFlags extends GuestActionFlags {
 
 export default class SnapshotDelete extends SnapshotRemovalCommand<DeleteFlags, SnapshotDeletion> {
   static override summary = 'Delete snapshots of VMs and containers.'
-  static override description =
-    'The first argument is the guest, the others are snapshots. With -l or --all, all arguments are snapshots, and guests without them are skipped. If the storage fails to delete a snapshot, the guest may stay locked: the error shows how to unlock it. --force then removes the snapshot from the configuration.'
+  static override description = `Pass a guest, followed by the snapshots to delete. To delete snapshots from several guests, select the guests with -l or --all and pass only the snapshot names. Selected guests that do not have the snapshot are skipped.
+
+If the storage fails to delete a snapshot, the guest may stay locked. Unlock the guest as the error message describes, then retry with --force.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT... [-l key=value...] [--all] [--force] [-y]'
   static override hiddenAliases = ['proxmox:snapshot:rm']
   static override examples = [
@@ -29,7 +30,7 @@ export default class SnapshotDelete extends SnapshotRemovalCommand<DeleteFlags, 
     ...guestActionFlags,
     ...nativeFlag,
     force: Flags.boolean({
-      description: 'Remove it from the configuration even if the storage fails to delete it.',
+      description: 'Remove the snapshot from the guest configuration even if the storage fails to delete its data.',
     }),
   }
 

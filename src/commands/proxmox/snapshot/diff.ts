@@ -8,17 +8,21 @@ import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class SnapshotDiff extends BaseCommand {
-  static override summary = 'Compare the configuration in a snapshot with the current one or another snapshot.'
-  static override description =
-    'Exit code 0 means no differences, 1 differences, as with diff(1). "current" is the current configuration. The contents of the disks are not compared.'
+  static override summary = 'Show configuration changes since a snapshot.'
+  static override description = `Pass one snapshot to compare it with the current configuration, or two snapshots to compare them with each other. Disk contents are not compared.
+
+The exit code is 0 if the configurations match and 1 if they differ.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
     '<%= config.bin %> <%= command.id %> web before-upgrade after-upgrade --json',
   ]
   static override args = {
-    guest: Args.string({description: 'Name or VMID.', required: true}),
+    guest: Args.string({description: 'Name or VMID of the guest.', required: true}),
     left: Args.string({description: 'Name of the snapshot.', required: true}),
-    right: Args.string({default: CURRENT, description: 'Name of another snapshot.'}),
+    right: Args.string({
+      default: CURRENT,
+      description: 'Name of the snapshot to compare with, or "current" for the current configuration.',
+    }),
   }
 
   override async run() {

@@ -10,9 +10,10 @@ import {GuestService} from '../../../services/lookup/guests.js'
 import type {Failure} from '../../../domain/failure.js'
 
 export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
-  static override summary = 'List the snapshots of VMs and containers as a tree.'
-  static override description =
-    'Without arguments, lists all guests that have snapshots. JSON and CSV contain a row for each snapshot with its parent, and a row named "current" for the current state; --columns prints these as a table. Incomplete snapshots have a snapState.'
+  static override summary = 'List the snapshots of VMs and containers.'
+  static override description = `By default, the command shows a snapshot tree for every guest that has snapshots. Use --columns to get a table instead.
+
+Table, JSON and CSV output have one row per snapshot, plus a row named "current" for the guest's current state. The snapState field is set only on incomplete snapshots.`
   static override hiddenAliases = ['proxmox:snapshot:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
@@ -21,7 +22,7 @@ export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
   ]
   static override strict = false
   static override baseFlags = {...globalFlags, ...listFlags}
-  static override args = {name: Args.string({description: 'Names or VMIDs of guests.', required: false})}
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = selectorFlags
 
   override async run(): Promise<SnapshotRow[]> {

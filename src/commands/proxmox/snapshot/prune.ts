@@ -21,8 +21,13 @@ const {wait: _waits, ...pruneFlags} = guestActionFlags
 
 export default class SnapshotPrune extends SnapshotRemovalCommand<PruneFlags, PrunePreview> {
   static override summary = 'Delete old snapshots according to a retention policy.'
-  static override description =
-    'The rules work like those for backups in Proxmox VE, for each guest: --keep-last keeps the newest N; each further rule keeps the newest snapshot of N more hours, days, ISO weeks, months or years. --older-than keeps younger snapshots as well, or is the only rule. Only automatic snapshots (homelab:auto in the description) are counted and deleted, unless you add --any. Incomplete snapshots are ignored. The snapshots to delete are always printed first.'
+  static override description = `Retention rules apply to each guest separately and work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. Each further rule then keeps one snapshot per hour, day, week, month or year for N more periods.
+
+Use --older-than to delete only snapshots past a certain age, with or without --keep rules.
+
+By default, only automatic snapshots are pruned. Automatic snapshots have homelab:auto in their description; see "snapshot create --help". Use --any to prune manual snapshots too. Incomplete snapshots are never pruned.
+
+The command always lists the snapshots before deleting them.`
   static override usage =
     '<%= command.id %> [GUEST...] [-l key=value...] [--all] [--keep-last N...] [--older-than 30d] [-n] [-y]'
   static override examples = [
@@ -34,9 +39,16 @@ export default class SnapshotPrune extends SnapshotRemovalCommand<PruneFlags, Pr
   static override flags = {
     ...pruneFlags,
     ...keepFlags,
-    'older-than': durationFlag({description: 'Delete only snapshots older than this, e.g. 30d.', helpGroup: 'KEEP'}),
-    any: Flags.boolean({description: 'Include snapshots that are not automatic.'}),
-    'time-zone': textFlag('Time zone for hours, days and weeks [default: that of the node].', 'ZONE', 'KEEP'),
+    'older-than': durationFlag({
+      description: 'Delete only snapshots older than this duration, e.g. 30d.',
+      helpGroup: 'KEEP',
+    }),
+    any: Flags.boolean({description: 'Prune manual snapshots as well as automatic ones.'}),
+    'time-zone': textFlag(
+      "Time zone that determines when each hour, day and week begins. Default: the node's time zone.",
+      'ZONE',
+      'KEEP',
+    ),
   }
 
   protected readonly verb = 'prune the snapshots of'

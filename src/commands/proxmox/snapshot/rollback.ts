@@ -19,9 +19,12 @@ interface RollbackFlags extends GuestActionFlags {
 }
 
 export default class SnapshotRollback extends GuestActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
-  static override summary = 'Roll back the disks and the configuration of a guest to a snapshot.'
-  static override description =
-    'All changes since the snapshot are lost, so you have to type the name of the guest or add --yes. A running guest is stopped, and started again afterwards unless you add --no-start. With ZFS and volume chains, only the newest snapshot can be restored. This, locks and missing storages are checked before the guest is stopped. With -l or --all, several guests go back to the snapshot with that name.'
+  static override summary = 'Roll back a guest to a snapshot.'
+  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm, type the guest's name or pass --yes. Use -l or --all to roll back several guests to snapshots with the same name.
+
+A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest, the command checks for locks, missing storages and storage limitations.
+
+On ZFS and on storages that use volume chains, you can roll back only to the most recent snapshot.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT [-l key=value...] [--all] [--start | --no-start] [-y]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
@@ -32,7 +35,11 @@ export default class SnapshotRollback extends GuestActionCommand<RollbackFlags, 
   static override flags = {
     ...guestActionFlags,
     ...nativeFlag,
-    start: Flags.boolean({allowNo: true, description: 'Start or stop the guest afterwards [default: as before].'}),
+    start: Flags.boolean({
+      allowNo: true,
+      description:
+        'Start the guest after the rollback. By default, the guest is started only if it was running before.',
+    }),
   }
 
   protected readonly verb = 'roll back'

@@ -8,13 +8,13 @@ import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class SnapshotShow extends BaseCommand {
-  static override summary = 'Show a snapshot and the configuration it contains.'
+  static override summary = 'Show a snapshot and its saved guest configuration.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
     '<%= config.bin %> <%= command.id %> web before-upgrade --json --jq .config.memory',
   ]
   static override args = {
-    guest: Args.string({description: 'Name or VMID.', required: true}),
+    guest: Args.string({description: 'Name or VMID of the guest.', required: true}),
     snapshot: Args.string({description: 'Name of the snapshot.', required: true}),
   }
 

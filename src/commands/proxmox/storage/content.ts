@@ -12,8 +12,11 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class StorageContent extends BaseCommand<VolumeRow[]> {
   static override summary = 'List the contents of a storage.'
-  static override description =
-    'Lists disks, ISO images, templates and backups; for a local storage those of each node. Nodes that are offline are left out with a warning; if a node does not answer, the exit code is 9. The size of a disk is what its guest sees; --columns volume,sizeBytes,usedBytes shows the used space, if the storage reports it.'
+  static override description = `The list includes guest disks, ISO images, templates and backups. For a local storage, the list covers every node.
+
+Disk sizes are the virtual sizes that guests see. To see the space in use, add --columns volume,sizeBytes,usedBytes. Not all storage types report used space.
+
+Offline nodes are skipped with a warning. The exit code is 9 if an online node does not respond.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> local --type iso',
     '<%= config.bin %> <%= command.id %> nas --type backup --guest 101 --sort createdAt:desc',
@@ -25,7 +28,7 @@ export default class StorageContent extends BaseCommand<VolumeRow[]> {
   static override flags = {
     node: textFlag('Filter by node.', 'NODE'),
     type: Flags.option({options: CONTENT_TYPES})({
-      description: 'Filter by content type: images are disks of VMs, rootdir those of containers.',
+      description: 'Filter by content type. Use "images" for VM disks and "rootdir" for container disks.',
     }),
     guest: textFlag('Filter by guest.', 'NAME|VMID'),
     parallel: parallelFlags.parallel,

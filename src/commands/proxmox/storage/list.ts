@@ -6,8 +6,9 @@ import {StorageService, type NodeStorageRow, type StorageRow} from '../../../ser
 
 export default class StorageList extends ListCommand<NodeStorageRow | StorageRow, {readonly 'by-node': boolean}> {
   static override summary = 'List storages with their nodes and free space.'
-  static override description =
-    'Sizes of local storages are the sums over their nodes. A storage is "unknown" if no node can use it or its nodes are offline, and "partly" available if only some of its nodes can use it.'
+  static override description = `The size of a local storage is the total across all its nodes. Use --by-node to see each node separately.
+
+A storage has the status "partly" if only some of its nodes can use it. The status is "unknown" if no node can use the storage or all its nodes are offline.`
   static override hiddenAliases = ['proxmox:storage:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

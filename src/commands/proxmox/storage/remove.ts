@@ -5,9 +5,10 @@ import {confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
 import {StorageRemovalService, type RemovedStorage} from '../../../services/storage/remove.js'
 
 export default class StorageRemove extends BaseCommand {
-  static override summary = 'Remove a storage from the configuration; its contents are kept.'
-  static override description =
-    'A storage is not removed while guests have disks, media or snippets there, backup jobs use it, guests with disks there are replicated, or other storages are built on it. Unused backups and ISO images do not matter: they are back when the storage is added again.'
+  static override summary = 'Remove a storage from the cluster without deleting its data.'
+  static override description = `The data stays in place, so backups and ISO images reappear if you add the storage again.
+
+Unless you pass --force, the command refuses to remove a storage that is in use. A storage is in use if a guest, a backup job, a replication job or another storage depends on it.`
   static override hiddenAliases = ['proxmox:storage:rm', 'proxmox:storage:delete']
   static override examples = [
     '<%= config.bin %> <%= command.id %> nas',
@@ -17,7 +18,7 @@ export default class StorageRemove extends BaseCommand {
 
   static override args = {storage: Args.string({description: 'Name of the storage.', required: true})}
   static override flags = {
-    force: Flags.boolean({description: 'Remove the storage even if it is used.'}),
+    force: Flags.boolean({description: 'Remove the storage even if it is in use.'}),
     ...confirmFlags,
     ...dryRunFlag,
     parallel: parallelFlags.parallel,

@@ -10,9 +10,10 @@ import {problemsOf, storageText} from '../../../cli/storage/table.js'
 import {StorageChangeService} from '../../../services/storage/change.js'
 
 export default class StorageSet extends BaseCommand {
-  static override summary = 'Change the configuration of a storage.'
-  static override description =
-    'Options without a flag are given as key=value, with the names of the API (see storage show). Options that identify the storage (path, server, volume group, …) cannot change. A change that somebody else made at the same time is not overwritten (exit 6).'
+  static override summary = "Update a storage's configuration."
+  static override description = `Use the flags for common settings. Pass any other Proxmox VE storage option as key=value; "storage show" lists the current options. You cannot change where the data is stored, such as the path, server or volume group.
+
+If someone else changes the storage at the same time, nothing is applied and the exit code is 6.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> nas --content images,iso,backup --nodes pve1,pve2',
     '<%= config.bin %> <%= command.id %> nas --all-nodes prune-backups=keep-last=3,keep-weekly=4',
@@ -22,7 +23,7 @@ export default class StorageSet extends BaseCommand {
 
   static override strict = false
   static override args = {
-    storage: Args.string({description: 'Name of the storage, and key=value for further options.', required: true}),
+    storage: Args.string({description: 'Name of the storage, followed by any key=value settings.', required: true}),
   }
   static override flags = {...setFlags, ...dryRunFlag, ...nativeFlag, parallel: parallelFlags.parallel}
 

@@ -6,9 +6,9 @@ import {storageText} from '../../../cli/storage/table.js'
 import {StorageService, type StorageReport} from '../../../services/storage/storages.js'
 
 export default class StorageShow extends BaseCommand<StorageReport> {
-  static override summary = 'Show the configuration of a storage and its state on each node.'
+  static override summary = "Show a storage's configuration and its status on each node."
   static override description =
-    'Each node tries to activate the storage if it is not active, and reports why it cannot. Passwords and keys are never shown.'
+    'If the storage is inactive on a node, that node tries to activate it and reports any error. Passwords and keys are never shown.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> nas',
     '<%= config.bin %> <%= command.id %> nas --jq \'.states[] | select(.state != "active")\'',

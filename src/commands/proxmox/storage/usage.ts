@@ -7,9 +7,12 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {StorageUsageService, type GuestUsage, type StorageUsage} from '../../../services/storage/usage.js'
 
 export default class StorageUsageCommand extends BaseCommand<GuestUsage[] | StorageUsage[]> {
-  static override summary = 'Show the used space of storages by content type or guest.'
-  static override description =
-    'Lists the contents of all storages on all nodes. Sizes of disks are what guests see, which can be more than the space on a thin storage. The used space (usedBytes) is only known for directories, not for LVM, ZFS and backup servers. Storages of nodes that are offline are left out with a warning; if a storage cannot be listed, the exit code is 9.'
+  static override summary = 'Show storage usage by content type or by guest.'
+  static override description = `The command adds up the contents of the storages on all nodes. Disk sizes are the virtual sizes that guests see, so the total can exceed the capacity of thin-provisioned storage.
+
+The space actually in use (usedBytes) is available only for file-based storage. LVM, ZFS and Proxmox Backup Server storages do not report that value.
+
+Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot be read.`
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --by-guest --sort disks.sizeBytes:desc',
@@ -18,9 +21,9 @@ export default class StorageUsageCommand extends BaseCommand<GuestUsage[] | Stor
 
   static override strict = false
   static override baseFlags = {...globalFlags, ...listFlags}
-  static override args = {storage: Args.string({description: 'Names of storages; all of them by default.'})}
+  static override args = {storage: Args.string({description: 'Names of the storages. Default: all storages.'})}
   static override flags = {
-    'by-guest': Flags.boolean({description: 'Show one line per guest with its disks and backups.'}),
+    'by-guest': Flags.boolean({description: "Show the space that each guest's disks and backups use."}),
     parallel: parallelFlags.parallel,
   }
 

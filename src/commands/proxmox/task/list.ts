@@ -9,25 +9,27 @@ import {TaskListService} from '../../../services/task/list.js'
 
 const taskListFlags = {
   node: textsFlag('Filter by node; repeatable.', 'NODE'),
-  guest: textFlag('Filter by guest: name or VMID, including deleted guests.', 'NAME'),
+  guest: textFlag('Filter by guest name or VMID. Deleted guests are included.', 'NAME'),
   type: textFlag('Filter by task type, e.g. vzdump.', 'TYPE'),
-  user: textFlag('Filter by user name or a part of it.', 'TEXT'),
+  user: textFlag('Show only tasks whose user name contains this text.', 'TEXT'),
   state: choicesFlag<TaskState>({
     choices: TASK_STATES,
     description: `Filter by state: ${TASK_STATES.join(', ')}.`,
   }),
-  since: momentFlag({description: 'Tasks started since, e.g. 2h, 3d, 2026-01-31 or 2026-01-31T10:00.'}),
-  until: momentFlag({description: 'Tasks started before.'}),
-  running: Flags.boolean({description: 'Running tasks; short for --state running.'}),
-  errors: Flags.boolean({description: 'Tasks with errors or warnings; short for --state failed,warnings.'}),
+  since: momentFlag({
+    description: 'Show only tasks started after this time, e.g. 2h, 3d, 2026-01-31 or 2026-01-31T10:00.',
+  }),
+  until: momentFlag({description: 'Show only tasks started before this time, in the same format as --since.'}),
+  running: Flags.boolean({description: 'Show only running tasks. Same as --state running.'}),
+  errors: Flags.boolean({description: 'Show only tasks with errors or warnings. Same as --state failed,warnings.'}),
   limit: countFlag({description: 'Maximum number of tasks to show.', default: 50}),
 }
 
 export default class TaskList extends ListCommand<TaskSummary, FlagValues<typeof taskListFlags>> {
-  static override summary = 'List the tasks of the cluster.'
-  static override description = `Running and finished tasks of all nodes, newest first. Tasks of nodes that are offline are missing.
+  static override summary = 'List running and recent tasks.'
+  static override description = `The list covers all online nodes and shows the newest tasks first. Without the Sys.Audit privilege on a node, you see only your own tasks on that node.
 
-Without Sys.Audit on a node, only your own tasks are listed. Backups of several guests belong to none of them, so --guest does not find them: use --type vzdump.`
+The --guest filter does not match backup tasks that cover several guests. Use --type vzdump to find those tasks.`
 
   static override hiddenAliases = ['proxmox:task:ls']
   static override examples = [

@@ -8,18 +8,19 @@ import {kindOfTaskExit} from '../../../services/task/causes.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskLog extends BaseCommand {
-  static override summary = 'Print the log of a task.'
-  static override description =
-    'With --follow, new lines are printed until the task ends. The exit code is then 0 if the task succeeded, and otherwise that of its failure (usually 7). For an explanation of the important lines: homelab proxmox task why UPID.'
+  static override summary = "Print a task's log."
+  static override description = `Use --follow to stream the log until the task ends. The exit code then reflects the task's result: 0 for success, and usually 7 for failure.
 
-  static override args = {upid: Args.string({description: 'UPID of the task.', required: true})}
+To find out why a task failed, use "task why".`
+
+  static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
   static override examples = [
     '<%= config.bin %> <%= command.id %> UPID:pve1:…',
     '<%= config.bin %> <%= command.id %> UPID:pve1:… --follow',
   ]
 
   static override flags = {
-    follow: Flags.boolean({char: 'f', description: 'Print new lines until the task ends.'}),
+    follow: Flags.boolean({char: 'f', description: 'Stream the log until the task ends.'}),
     ...alwaysWaitFlags,
     ...warningsFlag,
   }

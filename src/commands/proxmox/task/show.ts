@@ -5,8 +5,8 @@ import {TaskService} from '../../../services/task/tasks.js'
 import type {TaskSummary} from '../../../domain/task/task.js'
 
 export default class TaskShow extends BaseCommand<TaskSummary> {
-  static override summary = 'Show the state of a task.'
-  static override args = {upid: Args.string({description: 'UPID of the task.', required: true})}
+  static override summary = "Show a task's status."
+  static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
   static override examples = ['<%= config.bin %> <%= command.id %> UPID:pve1:…']
 
   async run(): Promise<TaskSummary> {

@@ -6,12 +6,14 @@ import {readUpid} from '../../../domain/task/upid.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskStop extends BaseCommand {
-  static override summary = 'Stop tasks.'
+  static override summary = 'Stop running tasks.'
   static override description =
-    'What a task has done so far stays, unless the task cleans it up itself. Tasks that have ended are left alone. With --no-wait the command returns at once; the server gives a task five seconds to end by itself.'
+    'Stopping a task does not undo its work, although some tasks clean up after themselves. Proxmox VE gives the task five seconds to exit before killing it. Tasks that have already finished are skipped.'
 
   static override strict = false
-  static override args = {upid: Args.string({description: 'UPIDs of the tasks.', required: true})}
+  static override args = {
+    upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %> UPID:pve1:…',
     '<%= config.bin %> <%= command.id %> UPID:pve1:… UPID:pve2:… --json',

@@ -9,13 +9,15 @@ import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskWait extends BaseCommand {
-  static override summary = 'Wait for tasks to end.'
-  static override description = `Waits for all tasks, or with --any for the first one to end, whatever its result. Tasks that are still running then count as skipped.
+  static override summary = 'Wait for tasks to finish.'
+  static override description = `By default, the command waits for all the tasks. With --any, the command returns when the first task succeeds or fails, and reports the remaining tasks as skipped.
 
 ${NOTIFY_HELP}`
 
   static override strict = false
-  static override args = {upid: Args.string({description: 'UPIDs of the tasks.', required: true})}
+  static override args = {
+    upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %> UPID:pve1:…',
     '<%= config.bin %> <%= command.id %> UPID:pve1:… UPID:pve2:… --any --timeout 10m',
@@ -23,11 +25,11 @@ ${NOTIFY_HELP}`
   ]
 
   static override flags = {
-    any: Flags.boolean({description: 'Stop waiting when one of the tasks has ended.', exclusive: ['fail-fast']}),
+    any: Flags.boolean({description: 'Stop waiting as soon as any task finishes.', exclusive: ['fail-fast']}),
     ...notifyFlag,
     ...alwaysWaitFlags,
     ...warningsFlag,
-    'fail-fast': Flags.boolean({description: 'Stop waiting when one of the tasks has failed.'}),
+    'fail-fast': Flags.boolean({description: 'Stop waiting as soon as any task fails.'}),
   }
 
   async run(): Promise<object> {

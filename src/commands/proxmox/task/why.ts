@@ -4,13 +4,14 @@ import {guestLabel} from '../../../domain/guest.js'
 import {TaskWhyService, type TaskExplanation} from '../../../services/task/why.js'
 
 export default class TaskWhy extends BaseCommand<TaskExplanation> {
-  static override summary = 'Explain why a task failed, and what to do next.'
-  static override description =
-    'Shows errors and warnings in the log, the cause if it is known, and the next command. The exit code is 0 even if the task failed; "task wait" returns its result.'
+  static override summary = 'Explain why a task failed and what to do next.'
+  static override description = `The output shows the errors and warnings from the task log. For known problems, the output also names the cause and suggests a command to run next.
+
+The exit code is 0 even if the task failed. In scripts, use "task wait" to get the task's result as an exit code.`
 
   static override args = {
     upid: Args.string({
-      description: 'UPID of the task, or a guest, whose last failed task is explained.',
+      description: 'Task ID (UPID), or the name or VMID of a guest to explain its most recent failed task.',
       required: true,
     }),
   }

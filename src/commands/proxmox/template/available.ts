@@ -11,15 +11,18 @@ interface AvailableFlags {
 }
 
 export default class TemplateAvailable extends ListCommand<AvailableTemplate, AvailableFlags, {word?: string}> {
-  static override summary = 'List the container templates that can be downloaded.'
-  static override description =
-    'Lists the catalogue as the node knows it (pveam update refreshes it), or the tags of an image in an OCI registry (Proxmox VE 9.1). Use the names with "template download".'
+  static override summary = 'List the container templates available for download.'
+  static override description = `The list comes from the node's template index, which you can refresh by running "pveam update" on the node. Pass a name from the list to "template download".
+
+On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI registry.`
   static override args = {
-    word: Args.string({description: 'Filter by name; oci:REGISTRY/IMAGE lists the tags of an image.'}),
+    word: Args.string({
+      description: 'Text to search for in template names, or oci:REGISTRY/IMAGE to list the tags of an OCI image.',
+    }),
   }
   static override flags = {
-    node: textFlag('Node to ask [default: any that is online].', 'NAME'),
-    section: textFlag('Filter by section: system, turnkeylinux, mail.', 'SECTION'),
+    node: textFlag('Node to query. Default: any online node.', 'NAME'),
+    section: textFlag('Filter by section: system, turnkeylinux or mail.', 'SECTION'),
   }
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -10,27 +10,33 @@ import {carryOutAll, plannedTogether} from '../../../cli/change.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
   static override summary = 'Build a VM template from an official cloud image.'
-  static override description = `The node downloads the image and checks it against the checksum of the publisher, creates a VM with a copy of the image, a cloud-init drive, a serial console and the guest agent enabled, and converts it to a template. If a step fails, everything is removed. Needs Proxmox VE 8.4, but no SSH.
+  static override description = `The node downloads the cloud image and verifies the publisher's checksum. The command then creates a VM from the image and converts the VM to a template. The template has a cloud-init drive, a serial console and the guest agent option enabled. A failed build is cleaned up automatically.
 
-For the available images, see: homelab proxmox template catalogue. The source is recorded in the notes of the template, so that homelab proxmox template refresh can update it.
+Use "template catalogue" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
 
-With --nodes, the result is a list: {"results": […], "summary": {…}}.`
+Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --nodes, the JSON output has a "results" list and a "summary".`
 
   static override args = {
-    image: Args.string({description: 'Image of the catalogue, e.g. ubuntu-24.04.', required: true}),
+    image: Args.string({
+      description: 'Name of a cloud image from "template catalogue", e.g. ubuntu-24.04.',
+      required: true,
+    }),
   }
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> ubuntu-24.04',
     '<%= config.bin %> <%= command.id %> debian-13 --name debian --storage local-lvm --disk-size 10GiB',
     {
-      description: 'Build one on each node, with the same name',
+      description: 'Build the template on every node',
       command: '<%= config.bin %> <%= command.id %> ubuntu-24.04 --nodes all',
     },
     '<%= config.bin %> <%= command.id %> rocky-10 --nodes pve1,pve2 --image-storage nas --keep-image',
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> ubuntu-24.04 --dry-run'},
     {
-      description: 'Print the commands for a shell on the node',
+      description: 'Preview the template without building it',
+      command: '<%= config.bin %> <%= command.id %> ubuntu-24.04 --dry-run',
+    },
+    {
+      description: 'Print the equivalent Proxmox VE commands without running them',
       command: '<%= config.bin %> <%= command.id %> ubuntu-24.04 --print-native',
     },
   ]

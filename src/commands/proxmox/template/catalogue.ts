@@ -3,13 +3,13 @@ import {ListCommand} from '../../../cli/list-command.js'
 import type {Column} from '../../../cli/output/columns.js'
 
 export default class TemplateCatalogue extends ListCommand<ImageRow> {
-  static override summary = 'List the images that templates can be built from.'
-  static override description = `Official images for x86-64, and those under images in your configuration, which replace official ones with the same name:
+  static override summary = 'List the cloud images that you can build VM templates from.'
+  static override description = `The catalogue contains official x86-64 cloud images. To add your own image, define it under "images" in your config file:
 
-images:
-  debian-13-lab: {url: https://mirror.lan/debian-13.qcow2, checksumUrl: https://mirror.lan/SHA512SUMS, user: ops}
+  images:
+    debian-13-lab: {url: https://mirror.lan/debian-13.qcow2, checksumUrl: https://mirror.lan/SHA512SUMS, user: ops}
 
-Keys: url, checksumUrl or checksum (sha256:…), title, user, osType, cpu, firmware.`
+An image definition accepts these keys: url, checksumUrl or checksum (sha256:…), title, user, osType, cpu and firmware. Your definition overrides an official image with the same name.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

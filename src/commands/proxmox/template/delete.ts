@@ -4,9 +4,9 @@ import {topicOf, guestLabel, guestsCalled} from '../../../domain/guest.js'
 import {ClusterService} from '../../../services/cluster/status.js'
 
 export default class TemplateDelete extends FileDeleteCommand {
-  static override summary = 'Delete container templates from the storages.'
+  static override summary = 'Delete container template files.'
   static override description =
-    'Existing containers do not need the file any more. To delete a guest that is a template, use "vm delete" or "lxc delete".'
+    'Deleting a template file does not affect the containers created from it. To delete a VM or container that was converted to a template, use "vm delete" or "lxc delete".'
   static override hiddenAliases = ['proxmox:template:rm']
   static override examples = [
     '<%= config.bin %> <%= command.id %> debian-12-standard_12.7-1_amd64.tar.zst --node pve1',

@@ -4,13 +4,15 @@ import {readOciReference} from '../../../domain/file/oci-reference.js'
 import type {FileDownloadService} from '../../../services/file/download.js'
 
 export default class TemplateDownload extends FileDownloadCommand {
-  static override summary = 'Download a container template from the catalogue, a registry or a URL.'
-  static override description = `A name means the newest template of the catalogue that it begins: debian-12. An image of an OCI registry (Proxmox VE 9.1) needs its tag; the registry is asked without a login.
+  static override summary = 'Download a container template to a storage.'
+  static override description = `Pass a name from "template available", an OCI image or a URL. A name prefix such as debian-12 selects the newest matching template.
+
+OCI images require Proxmox VE 9.1 or later. The image must be public, and you must include its tag.
 
 ${FileDownloadCommand.description}`
   static override args = {
     source: Args.string({
-      description: 'Name in the catalogue, oci:REGISTRY/IMAGE:TAG, or https://…',
+      description: 'Template name, oci:REGISTRY/IMAGE:TAG or URL.',
       required: true,
     }),
   }

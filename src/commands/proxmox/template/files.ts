@@ -1,8 +1,8 @@
 import {FileListCommand} from '../../../cli/file/list-command.js'
 
 export default class TemplateFiles extends FileListCommand {
-  static override summary = 'List the container templates on the storages.'
-  static override description = `Files that containers are made of, with "lxc create". Guests that others are cloned from are listed by "template list".
+  static override summary = 'List the container template files on your storages.'
+  static override description = `Template files are the archives that "lxc create" builds containers from. To list VMs and containers that were converted to templates, use "template list".
 
 ${FileListCommand.description}`
   static override examples = [

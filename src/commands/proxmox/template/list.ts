@@ -9,7 +9,7 @@ const SHOWN = new Set(['vmid', 'name', 'type', 'node', 'memoryBytes', 'diskBytes
 export default class TemplateList extends ListCommand<Guest, {readonly selector?: string[]}> {
   static override summary = 'List VM and container templates.'
   static override description =
-    'For template files of containers see "template files", for those you can download "template available".'
+    'The list shows VMs and containers that were converted to templates. Use "template files" to list container template files, and "template available" to list the templates that you can download.'
   static override hiddenAliases = ['proxmox:template:ls']
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> -o name']
 

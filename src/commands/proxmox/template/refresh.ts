@@ -9,16 +9,18 @@ import {TemplateRefreshService} from '../../../services/template/refresh.js'
 import {carryOutAll} from '../../../cli/change.js'
 
 export default class TemplateRefresh extends TemplateMakingCommand {
-  static override summary = 'Rebuild outdated templates.'
-  static override description = `Without arguments, checks all templates that homelab proxmox template build has made. A template is rebuilt if the publisher has a new image, and with --older-than also if it is too old.
+  static override summary = 'Rebuild VM templates from the latest cloud images.'
+  static override description = `By default, the command checks every template created by "template build". A template is rebuilt if a newer cloud image is available. Use --older-than to also rebuild templates past a certain age.
 
-The new template is built on the same node and storage with the hardware, network, cloud-init settings, tags and notes of the old one, and then takes its name, with a new VMID. The old one is deleted, or renamed if linked clones need it. If a step fails, the old template does not change. Copies of templates, and templates with more disks or a cloud-init password, are not rebuilt.`
+The new template gets a new VMID. It keeps the old template's name, node, storage, hardware, network, cloud-init settings, tags and notes. The old template is deleted, or renamed if linked clones still depend on it. If the rebuild fails, the old template stays unchanged.
+
+A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was cloned from another template.`
 
   static override strict = false
 
   static override args = {
     names: Args.string({
-      description: 'Templates, by name or VMID [default: all that were built here].',
+      description: 'Names or VMIDs of the templates. Default: all templates created by "template build".',
       required: false,
     }),
   }
@@ -32,14 +34,14 @@ The new template is built on the same node and storage with the hardware, networ
       command: '<%= config.bin %> <%= command.id %> --older-than 30d --dry-run',
     },
     {
-      description: 'Print the outdated templates, for a script',
+      description: 'Print the names of outdated templates',
       command: '<%= config.bin %> <%= command.id %> --dry-run --jq ".results[] | select(.reason).name"',
     },
   ]
 
   static override flags = {
-    'older-than': durationFlag({description: 'Rebuild templates older than this, e.g. 30d.'}),
-    'keep-old': Flags.boolean({description: 'Keep the old templates, renamed with their dates.'}),
+    'older-than': durationFlag({description: 'Also rebuild templates older than this duration, e.g. 30d.'}),
+    'keep-old': Flags.boolean({description: 'Keep each old template and add a date to its name.'}),
     ...imageFileFlags,
     ...alwaysWaitFlags,
     ...dryRunFlag,

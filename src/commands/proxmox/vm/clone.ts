@@ -3,8 +3,9 @@ import {GuestCloneCommand} from '../../../cli/create/clone-command.js'
 
 export default class VmClone extends GuestCloneCommand {
   static override summary = 'Clone a VM or template.'
-  static override description =
-    'Copies SOURCE, running or not, or shares the disks of a template with --linked. To choose the node automatically or change settings of the clone, use: homelab proxmox vm create.'
+  static override description = `By default, the clone gets a full copy of the disks. The source VM can be running. When you clone a template, you can pass --linked to share its disks instead.
+
+To clone a template and change its settings in one step, use "vm create".`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web web-test',
@@ -12,7 +13,7 @@ export default class VmClone extends GuestCloneCommand {
     '<%= config.bin %> <%= command.id %> ubuntu-22.04 runner-1 --linked',
     '<%= config.bin %> <%= command.id %> git git-copy --target pve1 --storage nas --pool lab',
     {
-      description: 'Print the command for a shell on the node',
+      description: 'Print the equivalent qm command without running it',
       command: '<%= config.bin %> <%= command.id %> web copy --print-native',
     },
   ]
@@ -20,7 +21,7 @@ export default class VmClone extends GuestCloneCommand {
   static override flags = {
     ...GuestCloneCommand.flags,
     format: Flags.option({
-      description: 'Disk format on a file storage [default with --storage: qcow2].',
+      description: 'Disk format on file-based storage. Default: qcow2 if you set --storage.',
       exclusive: ['linked'],
       options: ['raw', 'qcow2', 'vmdk'] as const,
     })(),

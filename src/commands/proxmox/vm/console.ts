@@ -2,23 +2,27 @@ import {Flags} from '@oclif/core'
 import {consoleFlags, GuestConsoleCommand} from '../../../cli/shell/console-command.js'
 
 export default class VmConsole extends GuestConsoleCommand {
-  static override summary = 'Open the serial console of a VM.'
+  static override summary = "Open a VM's serial console."
   static override description = [
-    'Keys go to the VM as they are, Ctrl-C too; Ctrl-] leaves. The VM needs a serial port (vm config set NAME serial0=socket, then a restart) and has to use it, as cloud images do: console=ttyS0 on its kernel command line, a getty on ttyS0. A serial port does not know how large the screen is: stty rows and columns tell it.',
-    'Exit code 0 when the console was left or has ended, 3 when the connection broke. Before Proxmox VE 9 a console takes no API token but a login with a password.',
+    `Press Ctrl-] to disconnect. All other keys, including Ctrl-C, go to the VM.
+
+The VM needs a serial port. To add one, run "vm config set NAME serial0=socket" and restart the VM. The guest OS must also offer a login on that port, as most cloud images do. On other Linux systems, add console=ttyS0 to the kernel command line and run a getty on ttyS0.
+
+A serial console cannot detect your terminal size. To set the size, run "stty rows 50 columns 120" in the VM.`,
+    'Before Proxmox VE 9, consoles require a password login and do not accept API tokens. The exit code is 0 when the session ends normally, and 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --serial serial1 --escape ctrl-a',
     {
       command: 'echo | <%= config.bin %> <%= command.id %> web --stdin',
-      description: 'Press Enter and print the answer',
+      description: 'Send Enter to the console and print the response',
     },
   ]
   static override flags = {
     ...consoleFlags,
     serial: Flags.option({options: ['serial0', 'serial1', 'serial2', 'serial3'] as const})({
-      description: 'Serial port [default: that of the display, or the first].',
+      description: "Serial port to connect to. Default: the port used as the VM's display, or the first serial port.",
     }),
   }
 

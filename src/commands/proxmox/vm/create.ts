@@ -5,16 +5,28 @@ import {vmFlags} from '../../../cli/create/vm-options.js'
 import {VmCreateService} from '../../../services/clone/create.js'
 
 export default class VmCreate extends GuestCreateCommand {
-  static override summary = 'Create a VM from a template, an ISO image, a cloud image, or empty.'
-  static override description = `Give one source: TEMPLATE to clone, --iso to install from, --image for a cloud image, or --empty. By default, the VM gets a free VMID and runs on the node with the most free memory.
+  static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
+  static override description = `Choose one source for the VM: a TEMPLATE to clone, --iso for an installer, --image for a cloud image, or --empty for a blank disk. By default, the VM gets a free VMID and is placed on the node with the most free memory.
 
-A new VM is set up for current Linux: q35, 2 cores of type x86-64-v2-AES, 2 GiB of memory, a disk of 32 GiB on virtio-scsi-single and a virtio NIC on vmbr0. --os-type, or an ISO image with a name of Microsoft's, changes these defaults: Windows 11 gets UEFI, a TPM, 4 GiB of memory and a disk of 64 GiB. If the node has virtio-win.iso, the VM gets a second CD-ROM drive with these drivers, otherwise a disk and NIC that Windows knows. Images also get a serial console. The guest agent is off unless you add --agent.
+A clone keeps the template's settings unless you override them. The --disk and --net flags add devices to the clone.
 
-Values come from flags, then from the file (-f), the machine class (--class), and the configuration: its nodes, then its defaults. A clone is changed after it was copied; --disk and --net add to what it has.`
+A VM that is not cloned gets defaults for modern Linux:
+- machine type q35 with 2 x86-64-v2-AES cores and 2 GiB of memory
+- a 32 GiB disk on a virtio-scsi-single controller
+- a VirtIO network interface on vmbr0
+- a serial console, if you use --image
+- no guest agent, unless you pass --agent
+
+Windows VMs get different defaults, based on --os-type or the ISO file name. A Windows 11 VM gets UEFI, a TPM, 4 GiB of memory and a 64 GiB disk. If the node has virtio-win.iso, that driver ISO is attached as a second CD-ROM drive. Without the driver ISO, the VM gets disk and network hardware that Windows supports natively.
+
+Settings are taken from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
 
   static override args = {
-    name: Args.string({description: 'Name of the VM; can be in the file instead.', required: false}),
-    template: Args.string({description: 'Template to clone, by name or VMID.', required: false}),
+    name: Args.string({
+      description: 'Name of the new VM. Optional if the file passed with -f sets the name.',
+      required: false,
+    }),
+    template: Args.string({description: 'Name or VMID of the template to clone.', required: false}),
   }
 
   static override examples = [
@@ -27,18 +39,21 @@ Values come from flags, then from the file (-f), the machine class (--class), an
         '<%= config.bin %> <%= command.id %> web --image https://mirror.lan/debian-12-genericcloud-amd64.qcow2 --user ops --ssh-key ~/.ssh/id_ed25519.pub --ip dhcp --agent --start --wait-for tcp:22',
     },
     {
-      description: 'Three VMs of a machine class, spread over the nodes',
+      description: 'Create three VMs from a machine class, spread across the nodes',
       command: '<%= config.bin %> <%= command.id %> worker --class worker --count 3 --start',
     },
     '<%= config.bin %> <%= command.id %> -f web.yaml --memory 8GiB',
     '<%= config.bin %> <%= command.id %> pc --os-type win11 --iso local:iso/windows-11.iso --cores 4 --memory 8GiB',
     {
-      description: 'Print only the VMID, for a script',
+      description: 'Create a VM and print only its VMID',
       command: '<%= config.bin %> <%= command.id %> web ubuntu-22.04 --jq .vmid',
     },
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> web ubuntu-22.04 --dry-run'},
     {
-      description: 'Print the commands for a shell on the node',
+      description: 'Preview the VM without creating it',
+      command: '<%= config.bin %> <%= command.id %> web ubuntu-22.04 --dry-run',
+    },
+    {
+      description: 'Print the equivalent Proxmox VE commands without running them',
       command: '<%= config.bin %> <%= command.id %> web --empty --print-native',
     },
   ]

@@ -9,11 +9,13 @@ interface Flags extends ExecFlags {
 
 export default class VmExec extends GuestExecCommand<Flags> {
   static override summary = 'Run a command in a VM through its guest agent.'
-  static override description = `The command runs as the user of the agent, usually root, without a terminal or shell. Its output is printed when it has ended. The exit code is that of the command; a signal returns 128 plus its number, a missing program 127. Errors of homelab itself start with "error:" on stderr, and have "error" instead of "exitCode" in JSON.
+  static override description = `Your command runs as the guest agent's user, usually root, and has no terminal. Add --shell to use pipes, variables or globs. The output appears after your command finishes, and is limited to 16 MiB each for stdout and stderr.
 
-If stdin is not a terminal, it is passed to the command once it is complete, up to 64 KiB; use --no-stdin in loops. Each output is limited to 16 MiB. After Ctrl-C or --timeout, the command keeps running in the guest, and its process ID is printed.
+Piped input is passed to your command, up to 64 KiB. In a shell loop, add --no-stdin so that homelab does not consume the loop's input.
 
-Arguments that are empty or not ASCII need /bin/sh in the guest.`
+The exit code is your command's exit code, or 127 if the program is not found. If a signal kills your command, the exit code is 128 plus the signal number. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".
+
+After Ctrl-C or a timeout, your command keeps running in the VM and homelab prints its process ID. Empty or non-ASCII arguments work only if the VM has /bin/sh.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web -- uptime',
@@ -25,7 +27,8 @@ Arguments that are empty or not ASCII need /bin/sh in the guest.`
   static override flags = {
     ...execFlags,
     timeout: durationFlag({
-      description: 'Stop waiting after this long (exit 124); the command keeps running [default: 30m].',
+      description:
+        'Maximum time to wait. On timeout, the exit code is 124 and the command keeps running in the VM. Default: 30m.',
     }),
   }
 

@@ -1,9 +1,10 @@
 import {GuestIpCommand} from '../../../cli/guest/ip-command.js'
 
 export default class VmIp extends GuestIpCommand {
-  static override summary = 'Print the address of a VM.'
-  static override description =
-    'The address comes from the guest agent. Without an agent, the static address in the configuration (ipconfig0 etc.) is used, with a note on stderr. The first NIC comes first, IPv4 before IPv6; loopback and container networks such as docker0 are ignored.'
+  static override summary = "Print a VM's IP address."
+  static override description = `The command asks the QEMU guest agent for the IP address. If the agent is unavailable, the command prints the static address from the cloud-init settings and a note on stderr.
+
+The command prefers the first network interface, and IPv4 over IPv6. Loopback addresses and internal bridges such as docker0 are ignored.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --net 1 --family 6',

@@ -1,7 +1,7 @@
 import {GuestPowerCommand, restartFlags} from '../../../cli/guest/power-command.js'
 
 export default class VmReboot extends GuestPowerCommand {
-  static override summary = 'Reboot VMs, which also applies pending changes.'
+  static override summary = 'Reboot VMs and apply their pending changes.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> -l tag=dev --yes',

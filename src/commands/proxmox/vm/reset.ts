@@ -1,7 +1,7 @@
 import {GuestPowerCommand, restartFlags} from '../../../cli/guest/power-command.js'
 
 export default class VmReset extends GuestPowerCommand {
-  static override summary = 'Reset VMs, like the reset button.'
+  static override summary = 'Hard-reset VMs, like pressing the reset button.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
   static override flags = restartFlags
 }

@@ -1,7 +1,7 @@
 import {GuestPowerCommand, shutdownFlags} from '../../../cli/guest/power-command.js'
 
 export default class VmShutdown extends GuestPowerCommand {
-  static override summary = 'Shut down VMs.'
+  static override summary = 'Shut down VMs gracefully.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web db --grace 2m --force',

@@ -1,9 +1,10 @@
 import {GuestSshCommand} from '../../../cli/guest/ssh-command.js'
 
 export default class VmSsh extends GuestSshCommand {
-  static override summary = 'Log in to a VM with ssh, or run a command there.'
-  static override description =
-    'Uses your own ssh with its configuration, keys and known hosts, and the address from "vm ip". Arguments after -- are passed to ssh after the address: options and a command. The exit code is that of the command, or 255 if ssh failed.'
+  static override summary = 'Connect to a VM over SSH.'
+  static override description = `The command looks up the VM's IP address and runs your ssh client, with your usual SSH configuration and keys. Put ssh options or a remote command after --.
+
+The exit code is the remote command's exit code, or 255 if ssh fails.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --user debian -- -L 8080:localhost:80',

@@ -1,9 +1,10 @@
 import {GuestStatsCommand} from '../../../cli/guest/stats-command.js'
 
 export default class VmStats extends GuestStatsCommand {
-  static override summary = 'Show CPU, memory, disk and network usage of VMs, now or over time.'
-  static override description =
-    'CPU and memory are current values. Disk and network rates are averages of the last minute, and missing for stopped guests. In a history, a blank means that no data was recorded.'
+  static override summary = 'Show the CPU, memory, disk and network usage of VMs.'
+  static override description = `CPU and memory usage are current values. Disk and network rates are one-minute averages, and are not shown for stopped guests.
+
+Use --history or --since to see usage over time. A gap in the history means that no data was recorded.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --since day',

@@ -2,11 +2,11 @@ import {Flags} from '@oclif/core'
 import {GuestPowerCommand, powerFlags} from '../../../cli/guest/power-command.js'
 
 export default class VmSuspend extends GuestPowerCommand {
-  static override summary = 'Suspend VMs in memory, or hibernate them to disk.'
+  static override summary = 'Pause VMs, or hibernate them to disk.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     {
-      description: 'Free the memory, and continue later',
+      description: 'Hibernate a VM to free its memory on the node',
       command: '<%= config.bin %> <%= command.id %> web --disk',
     },
   ]
@@ -14,7 +14,7 @@ export default class VmSuspend extends GuestPowerCommand {
   static override flags = {
     ...powerFlags,
     disk: Flags.boolean({
-      description: 'Save the memory to disk and stop the VM; resume or start continues from there.',
+      description: `Hibernate: save the VM's memory to disk and stop the VM. Use "vm resume" or "vm start" to wake the VM.`,
     }),
   }
 }

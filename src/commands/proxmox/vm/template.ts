@@ -1,7 +1,7 @@
 import {GuestTemplateCommand} from '../../../cli/guest/template-command.js'
 
 export default class VmTemplate extends GuestTemplateCommand {
-  static override summary = 'Convert VMs to templates (cannot be undone).'
+  static override summary = 'Permanently convert VMs to templates.'
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> ubuntu-24.04',

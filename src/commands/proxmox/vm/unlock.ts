@@ -1,12 +1,16 @@
 import {GuestUnlockCommand} from '../../../cli/guest/unlock-command.js'
 
 export default class VmUnlock extends GuestUnlockCommand {
-  static override summary = 'Explain why VMs are locked, and remove stale locks.'
-  static override description =
-    'A lock belongs to a task. While the task is running, the lock is not removed. Only root@pam with a password can remove a lock over the API; otherwise the command to run on the node is printed.'
+  static override summary = 'Diagnose locked VMs and remove stale locks.'
+  static override description = `Proxmox VE locks a VM during tasks such as backups and migrations. This command removes a lock only if its task is no longer running.
+
+Removing a lock through the API requires a password login as root@pam. With any other login, homelab prints the unlock command for you to run on the node.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
-    {description: 'List what the locks mean', command: '<%= config.bin %> <%= command.id %> --all --dry-run'},
+    {
+      description: 'Explain all locks without removing them',
+      command: '<%= config.bin %> <%= command.id %> --all --dry-run',
+    },
   ]
 }

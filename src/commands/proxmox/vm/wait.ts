@@ -1,19 +1,21 @@
 import {GuestWaitCommand} from '../../../cli/guest/wait-command.js'
 
 export default class VmWait extends GuestWaitCommand {
-  static override summary = 'Wait until VMs are running, reachable or set up.'
-  static override description = `Conditions:
-- running, stopped: status of the VM
-- lock-free: no backup, migration or snapshot locks it
-- agent: the guest agent answers
-- ip4, ip6: it has such an address
-- tcp:22: the port accepts connections from here
-- http:/health: a GET request returns a status below 400; certificates are not checked; also http:8080/health, https:/health, https:8443/health
-- https://app.lan/health: the same for a full URL, with its certificate checked
+  static override summary = 'Wait for VMs to start, stop or become reachable.'
+  static override description = `Pass one or more conditions with --for:
+- running, stopped: the VM has this status
+- lock-free: the VM is not locked by a backup, migration or snapshot
+- agent: the guest agent responds
 - cloud-init: cloud-init has finished
+- ip4, ip6: the VM has an IPv4 or IPv6 address
+- tcp:22: the port accepts connections from this machine
+- http:/health, http:8080/health: a GET request to the VM returns a status below 400
+- https:/health, https:8443/health: the same check over HTTPS, without certificate verification
+- https://app.lan/health: the same check for a full URL, with certificate verification
 
-Exit code 124 means that the time is up, 10 that a condition can no longer be met: the VM was deleted, its guest agent is disabled, or cloud-init reports an error.
-For a stopped VM, the command waits until it is started.`
+If the VM is stopped, the command keeps waiting but does not start it.
+
+The exit code is 124 on timeout, and 10 if a condition can never be met. Exit code 10 means that the VM was deleted, its guest agent is disabled, or cloud-init failed.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web --for agent',
     '<%= config.bin %> <%= command.id %> web --for cloud-init --for tcp:22 --timeout 10m',

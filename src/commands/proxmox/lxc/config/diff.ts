@@ -1,7 +1,7 @@
 import {GuestConfigDiffCommand} from '../../../../cli/guest-config/diff-command.js'
 
 export default class LxcConfigDiff extends GuestConfigDiffCommand {
-  static override summary = 'Compare the configurations of two containers, or of one at two points in time.'
+  static override summary = 'Compare container configurations.'
   static override hiddenAliases = ['proxmox:ct:config:diff']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns proxy',

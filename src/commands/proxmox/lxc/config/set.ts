@@ -1,7 +1,7 @@
 import {GuestConfigSetCommand} from '../../../../cli/guest-config/set-command.js'
 
 export default class LxcConfigSet extends GuestConfigSetCommand {
-  static override summary = 'Change the configuration of containers.'
+  static override summary = 'Set configuration options on containers.'
   static override hiddenAliases = ['proxmox:ct:config:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns cores=2 memory=1024',

@@ -2,9 +2,10 @@ import {overcommitFlag} from '../../../../cli/placement-flags.js'
 import {containerPlaceFlags, newDiskArgs, GuestDiskPlaceCommand} from '../../../../cli/device/disk-add-commands.js'
 
 export default class LxcDiskAdd extends GuestDiskPlaceCommand {
-  static override summary = 'Add a mount point with a new volume to a container.'
-  static override description =
-    'A running container gets it immediately. Options: backup, ro, quota, acl, replicate=no, mountoptions=noatime.'
+  static override summary = 'Create a volume and mount it in a container.'
+  static override description = `A running container gets the new mount point immediately.
+
+The DISK argument accepts these options: backup, ro, quota, acl, replicate=no and mountoptions=noatime.`
   static override hiddenAliases = ['proxmox:ct:disk:add']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns local-lvm:8GiB --mount /data',

@@ -1,9 +1,9 @@
 import {GuestDiskDetachCommand} from '../../../../cli/device/disk-remove-commands.js'
 
 export default class LxcDiskDetach extends GuestDiskDetachCommand {
-  static override summary = 'Detach a mount point from a container and keep its volume.'
+  static override summary = 'Detach a mount point from a container but keep its data.'
   static override description =
-    'The volume stays with the container as unusedN: you can attach it again, reassign it or remove it.'
+    "The volume stays in the container's configuration as an unused disk (unusedN). You can attach, reassign or remove the volume later."
   static override hiddenAliases = ['proxmox:ct:disk:detach']
   static override examples = ['<%= config.bin %> <%= command.id %> dns mp0']
 }

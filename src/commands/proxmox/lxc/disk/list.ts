@@ -1,8 +1,9 @@
 import {GuestDiskListCommand} from '../../../../cli/device/disk-list-command.js'
 
 export default class LxcDiskList extends GuestDiskListCommand {
-  static override summary = 'List the root file system and the mount points of a container.'
-  static override description = 'Includes unused disks, and changes that take effect after a restart (PENDING).'
+  static override summary = "List a container's root disk and mount points."
+  static override description =
+    'The list includes unused disks. The PENDING column shows changes that take effect at the next restart.'
   static override hiddenAliases = ['proxmox:ct:disk:list']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

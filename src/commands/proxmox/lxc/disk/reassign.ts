@@ -2,7 +2,8 @@ import {GuestDiskReassignCommand} from '../../../../cli/device/disk-remove-comma
 
 export default class LxcDiskReassign extends GuestDiskReassignCommand {
   static override summary = 'Reassign a mount point to another container on the same node.'
-  static override description = 'Nothing is copied. The container must be stopped, unless the volume is unused.'
+  static override description =
+    'The volume changes owner without being copied. Stop the source container first, unless the volume is an unused disk.'
   static override hiddenAliases = ['proxmox:ct:disk:reassign']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns mp0 proxy',

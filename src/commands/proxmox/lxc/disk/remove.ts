@@ -1,8 +1,8 @@
 import {GuestDiskRemoveCommand} from '../../../../cli/device/disk-remove-commands.js'
 
 export default class LxcDiskRemove extends GuestDiskRemoveCommand {
-  static override summary = 'Remove a mount point of a container and its data.'
-  static override description = 'The container must be stopped, unless the volume is unused.'
+  static override summary = "Delete a container's mount point and its data."
+  static override description = 'Stop the container first, unless the volume is an unused disk.'
   static override hiddenAliases = ['proxmox:ct:disk:remove']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unused0',

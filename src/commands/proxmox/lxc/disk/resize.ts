@@ -1,9 +1,9 @@
 import {GuestDiskResizeCommand} from '../../../../cli/device/disk-change-commands.js'
 
 export default class LxcDiskResize extends GuestDiskResizeCommand {
-  static override summary = 'Grow the root disk or a mount point of a container.'
+  static override summary = 'Increase the size of a container disk.'
   static override description =
-    'Works while the container is running, and grows its file system too. A volume cannot shrink.'
+    'The file system grows with the disk, even while the container is running. Disks cannot be shrunk.'
   static override hiddenAliases = ['proxmox:ct:disk:resize']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns rootfs +4GiB',

@@ -6,9 +6,8 @@ import {NodeSshService} from '../../../../services/node/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class LxcFilePull extends GuestFilePullCommand {
-  static override summary = 'Copy a file out of a container, over SSH to its node.'
-  static override description =
-    'Proxmox VE has no API for this: the file is copied with ssh and "pct exec"; see "lxc exec" for the settings. The local file appears only when it is complete.'
+  static override summary = 'Copy a file from a container (requires SSH to the node).'
+  static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. An interrupted copy leaves no partial local file.`
   static override hiddenAliases = ['proxmox:ct:file:pull']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns /var/log/syslog .',

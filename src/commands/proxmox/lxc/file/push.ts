@@ -6,9 +6,8 @@ import {NodeSshService} from '../../../../services/node/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class LxcFilePush extends GuestFilePushCommand {
-  static override summary = 'Copy a file into a container, over SSH to its node.'
-  static override description =
-    'Proxmox VE has no API for this: the file is copied with ssh and "pct exec"; see "lxc exec" for the settings. An existing file keeps its owner and mode.'
+  static override summary = 'Copy a file to a container (requires SSH to the node).'
+  static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. If the destination file exists, it keeps its owner and permissions.`
   static override hiddenAliases = ['proxmox:ct:file:push']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unbound.conf /etc/unbound/unbound.conf',

@@ -2,8 +2,9 @@ import {GuestNicAddCommand} from '../../../../cli/device/nic-commands.js'
 
 export default class LxcNicAdd extends GuestNicAddCommand {
   static override summary = 'Add a network interface to a container.'
-  static override description =
-    'Options: name, bridge, vlan, ip, gateway, ip6, gateway6, mac, firewall, rate (MB/s), mtu, trunks, link-down. A running container gets it immediately.'
+  static override description = `A running container gets the new interface immediately.
+
+The NIC argument accepts these options: name, bridge, vlan, ip, gateway, ip6, gateway6, mac, firewall, rate (MB/s), mtu, trunks and link-down.`
   static override hiddenAliases = ['proxmox:ct:nic:add']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns bridge=vmbr0,ip=dhcp',

@@ -1,8 +1,8 @@
 import {GuestNicListCommand} from '../../../../cli/device/nic-commands.js'
 
 export default class LxcNicList extends GuestNicListCommand {
-  static override summary = 'List the network interfaces of a container.'
-  static override description = 'Changes that take effect after a restart are marked (PENDING).'
+  static override summary = "List a container's network interfaces."
+  static override description = 'The PENDING column shows changes that take effect at the next restart.'
   static override hiddenAliases = ['proxmox:ct:nic:list']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',

@@ -1,8 +1,9 @@
 import {GuestNicSetCommand, containerNicFlags} from '../../../../cli/device/nic-commands.js'
 
 export default class LxcNicSet extends GuestNicSetCommand {
-  static override summary = 'Change a network interface of a container.'
-  static override description = 'Options you do not name keep their values, including the MAC address.'
+  static override summary = "Update a container's network interface."
+  static override description =
+    'Only the settings that you pass are changed. The interface keeps its MAC address unless you pass --mac.'
   static override hiddenAliases = ['proxmox:ct:nic:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns net0 --bridge vmbr1 --vlan 20',

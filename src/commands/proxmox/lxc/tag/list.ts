@@ -1,7 +1,7 @@
 import {GuestTagListCommand} from '../../../../cli/guest-config/tag-command.js'
 
 export default class LxcTagList extends GuestTagListCommand {
-  static override summary = 'List the tags of containers and which guests have them.'
+  static override summary = 'List tags and the containers that use them.'
   static override hiddenAliases = ['proxmox:ct:tag:list']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

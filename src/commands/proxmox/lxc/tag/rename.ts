@@ -3,7 +3,7 @@ import {GuestTagCommand, tagRenameArgs} from '../../../../cli/guest-config/tag-c
 export default class LxcTagRename extends GuestTagCommand {
   static override summary = 'Rename a tag on all containers.'
   static override description =
-    'Includes templates; -l limits the selection. If a guest already has the new tag, the two are merged.'
+    'The tag is also renamed on templates. Use -l to rename the tag on only some guests. A guest that already has the new tag just loses the old one.'
   static override hiddenAliases = ['proxmox:ct:tag:rename']
   static override examples = [
     '<%= config.bin %> <%= command.id %> old new',

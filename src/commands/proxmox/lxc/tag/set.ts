@@ -2,7 +2,8 @@ import {GuestTagCommand, tagSetFlags} from '../../../../cli/guest-config/tag-com
 
 export default class LxcTagSet extends GuestTagCommand {
   static override summary = 'Replace the tags of containers.'
-  static override description = 'With -l or --all, all arguments are tags. Other tags are removed.'
+  static override description =
+    'Any tag that you do not list is removed. To change several guests, select them with -l or --all and pass only the tags as arguments.'
   static override hiddenAliases = ['proxmox:ct:tag:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns prod backup',

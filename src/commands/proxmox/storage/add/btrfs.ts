@@ -11,9 +11,9 @@ import {
 } from '../../../../cli/storage/flags.js'
 
 export default class StorageAddBtrfs extends StorageAddCommand {
-  static override summary = 'Add a directory on a BTRFS file system of the nodes as a storage.'
+  static override summary = 'Add a directory on a Btrfs file system as storage.'
   static override description =
-    'Disks are subvolumes, so snapshots are cheap. BTRFS is a technology preview in Proxmox VE.'
+    'Guest disks are stored as Btrfs subvolumes, so snapshots are fast and use little space. Btrfs support is a technology preview in Proxmox VE.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pool --path /mnt/pool --content images,rootdir',
     '<%= config.bin %> <%= command.id %> pool --path /mnt/pool --is-mountpoint yes --nodes pve1',
@@ -21,7 +21,9 @@ export default class StorageAddBtrfs extends StorageAddCommand {
 
   static override flags = {
     ...directoryFlags,
-    nocow: Flags.boolean({description: 'Disable copy-on-write: faster random writes, but no checksums.'}),
+    nocow: Flags.boolean({
+      description: 'Disable copy-on-write. This speeds up random writes but turns off data checksums.',
+    }),
     ...addFlags('btrfs'),
     ...sharedFlag,
     ...fileFlags,

@@ -14,22 +14,26 @@ import {
 import type {StorageValues} from '../../../../domain/storage/new-storage.js'
 
 export default class StorageAddCifs extends StorageAddCommand {
-  static override summary = 'Add an SMB/CIFS share as a storage.'
+  static override summary = 'Add an SMB/CIFS share as storage.'
   static override description =
-    'Without --username the nodes log in as guests. The password is read from stdin or a file, or asked for.'
+    'If you set --username, the command prompts for the password. In scripts, use --password-stdin or --password-file instead. Without --username, the nodes connect to the share anonymously.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> media --server nas.lan --share media --content iso',
     'pass show nas | <%= config.bin %> <%= command.id %> media --server nas.lan --share pve --username pve --password-stdin --content backup',
   ]
 
   static override flags = {
-    server: Flags.string({description: 'Name or IP address of the server.', helpValue: 'HOST', required: true}),
+    server: Flags.string({description: 'Hostname or IP address of the server.', helpValue: 'HOST', required: true}),
     share: Flags.string({description: 'Name of the share.', helpValue: 'NAME', required: true}),
-    username: textFlag('User name on the server.', 'USER'),
-    domain: Flags.string({description: 'Domain of the user.', helpValue: 'DOMAIN', dependsOn: ['username']}),
-    subdir: textFlag('Folder of the share to mount.', 'PATH'),
+    username: textFlag('User name for the SMB share.', 'USER'),
+    domain: Flags.string({
+      description: 'Windows domain or workgroup of the user.',
+      helpValue: 'DOMAIN',
+      dependsOn: ['username'],
+    }),
+    subdir: textFlag('Subdirectory of the share to mount.', 'PATH'),
     smbversion: Flags.string({
-      description: 'SMB protocol version; by default the newest that both sides support.',
+      description: 'SMB protocol version. Default: the newest version that both the node and the server support.',
       options: ['default', '2.0', '2.1', '3', '3.0', '3.11'],
     }),
     ...mountFlags,

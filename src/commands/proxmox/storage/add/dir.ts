@@ -10,9 +10,10 @@ import {
 } from '../../../../cli/storage/flags.js'
 
 export default class StorageAddDir extends StorageAddCommand {
-  static override summary = 'Add a directory of the nodes as a storage.'
-  static override description =
-    'Each node uses its own directory at this path; use --shared if all nodes mount the same file system there. A missing directory is created, unless --is-mountpoint is given.'
+  static override summary = 'Add a directory as storage.'
+  static override description = `By default, each node uses its own local directory at the given path. Pass --shared if all nodes mount the same file system at that path.
+
+The directory is created if it does not exist, unless you set --is-mountpoint.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> backups --path /srv/backups --content backup --keep-last 3',
     '<%= config.bin %> <%= command.id %> files --path /mnt/files --is-mountpoint yes --nodes pve1 --content iso,vztmpl',

@@ -4,9 +4,9 @@ import {StorageAddCommand} from '../../../../cli/storage/add-command.js'
 import {addFlags} from '../../../../cli/storage/flags.js'
 
 export default class StorageAddIscsi extends StorageAddCommand {
-  static override summary = 'Add the LUNs of an iSCSI target as a storage.'
+  static override summary = 'Add an iSCSI target as storage.'
   static override description =
-    'Each LUN is one disk. For several disks per LUN, add the storage with --content none and create a volume group on it: storage add lvm --base.'
+    'Each LUN of the target becomes one guest disk. To store several disks on one LUN, add the target with --content none. Then create a volume group on the LUN with "storage add lvm --base".'
   static override examples = [
     '<%= config.bin %> <%= command.id %> san --portal 192.0.2.20 --target iqn.2003-01.lan.nas:disks --content none',
     '<%= config.bin %> <%= command.id %> san --portal [2001:db8::20]:3260 --target iqn.2003-01.lan.nas:disks',
@@ -14,11 +14,11 @@ export default class StorageAddIscsi extends StorageAddCommand {
 
   static override flags = {
     portal: Flags.string({
-      description: 'Address of the server, and its port if it is not 3260.',
+      description: 'Address of the iSCSI portal, with an optional port. The default port is 3260.',
       helpValue: 'HOST[:PORT]',
       required: true,
     }),
-    target: Flags.string({description: 'Name of the target.', helpValue: 'IQN', required: true}),
+    target: Flags.string({description: 'Name (IQN) of the iSCSI target.', helpValue: 'IQN', required: true}),
     ...addFlags('iscsi'),
   }
 }

@@ -4,9 +4,9 @@ import {StorageAddCommand} from '../../../../cli/storage/add-command.js'
 import {addFlags} from '../../../../cli/storage/flags.js'
 
 export default class StorageAddLvmthin extends StorageAddCommand {
-  static override summary = 'Add an LVM thin pool as a storage.'
+  static override summary = 'Add an LVM thin pool as storage.'
   static override description =
-    'Disks only take up what is written to them. The pool has to exist on each of the nodes.'
+    'Disks in a thin pool use space only as data is written. The thin pool must already exist on every node that uses the storage.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> local-thin --vgname pve --thinpool data',
     '<%= config.bin %> <%= command.id %> fast --vgname fast --thinpool data --nodes pve1,pve2',

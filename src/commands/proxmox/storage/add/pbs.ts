@@ -7,35 +7,37 @@ import {addFlags, backupFlags, passwordFlags, type StorageFlagValues} from '../.
 import type {StorageValues} from '../../../../domain/storage/new-storage.js'
 
 export default class StorageAddPbs extends StorageAddCommand {
-  static override summary = 'Add a datastore of a Proxmox Backup Server as a storage.'
-  static override description =
-    'The nodes trust the server by the fingerprint of its certificate. Without --fingerprint the certificate is shown for you to confirm, unless this system trusts it anyway. The password, or the secret of a token, is read from stdin or a file, or asked for.'
+  static override summary = 'Add a Proxmox Backup Server datastore as storage.'
+  static override description = `The command prompts for the password or API token secret. In scripts, use --password-stdin or --password-file instead.
+
+The nodes verify the backup server by its certificate fingerprint. If you omit --fingerprint and this machine does not trust the certificate, the command shows the certificate and asks you to confirm it.`
   static override examples = [
     'pass show pbs | <%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --username backup@pbs!pve --password-stdin --fingerprint AA:BB:…',
     '<%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --namespace homelab --username backup@pbs',
   ]
 
   static override flags = {
-    server: Flags.string({description: 'Name or IP address of the server.', helpValue: 'HOST', required: true}),
+    server: Flags.string({description: 'Hostname or IP address of the server.', helpValue: 'HOST', required: true}),
     datastore: Flags.string({description: 'Name of the datastore.', helpValue: 'NAME', required: true}),
     namespace: textFlag('Namespace in the datastore.', 'NAME'),
-    port: countFlag({description: 'Port of the server [default: 8007]', max: 65535}),
-    username: textFlag('User or API token on the server [default: root@pam]', 'USER@REALM[!TOKEN]'),
+    port: countFlag({description: 'Port of the backup server. Default: 8007.', max: 65535}),
+    username: textFlag('User or API token for the backup server. Default: root@pam.', 'USER@REALM[!TOKEN]'),
     fingerprint: Flags.string({
-      description: 'SHA-256 fingerprint of the certificate.',
+      description: "SHA-256 fingerprint of the backup server's certificate.",
       helpValue: 'AA:BB:…',
       exclusive: ['trusted-certificate'],
     }),
     'trusted-certificate': Flags.boolean({
-      description: 'The nodes trust the certificate without a fingerprint.',
+      description:
+        "Do not pin a fingerprint. Use this flag if the nodes already trust the backup server's certificate.",
     }),
     'encryption-key-file': textFlag(
-      'File with the encryption key. Keep a copy: backups cannot be restored without it.',
+      'Encrypt backups with the key in this file. Keep a copy of the key, because you cannot restore the backups without it.',
       'FILE',
     ),
     'master-pubkey-file': Flags.string({
       description:
-        'File with the public master key (PEM), which encrypts a copy of the encryption key for each backup.',
+        'File with a public master key (PEM). Each backup then includes a copy of the encryption key that the master key can recover.',
       helpValue: 'FILE',
       dependsOn: ['encryption-key-file'],
     }),

@@ -4,7 +4,7 @@ import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
 import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 
 export default class VmAgentFsinfo extends VmAgentQuestionCommand<'get-fsinfo'> {
-  static override summary = 'List the mounted file systems of a VM and their usage.'
+  static override summary = "List a VM's mounted file systems and their usage."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --sort usedBytes:desc --json',

@@ -5,8 +5,8 @@ import type {Guest} from '../../../../domain/guest.js'
 import type {AgentService} from '../../../../services/shell/agent.js'
 
 export default class VmAgentFstrim extends VmAgentCommand {
-  static override summary = 'Discard unused blocks of the file systems of a VM.'
-  static override description = 'The storage gets the space back if "discard" is enabled for the disk.'
+  static override summary = "Trim a VM's file systems to release unused space."
+  static override description = 'The storage reclaims the space only for disks that have the "discard" option enabled.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --json',

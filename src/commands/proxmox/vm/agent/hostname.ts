@@ -3,7 +3,7 @@ import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentHostname extends VmAgentQuestionCommand<'get-host-name'> {
-  static override summary = 'Print the host name of a VM.'
+  static override summary = "Print a VM's hostname."
   static override examples = ['<%= config.bin %> <%= command.id %> web']
 
   protected readonly question = 'get-host-name'

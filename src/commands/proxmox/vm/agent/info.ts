@@ -3,7 +3,7 @@ import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentInfo extends VmAgentQuestionCommand<'info'> {
-  static override summary = 'Show the version of the guest agent and the commands it supports.'
+  static override summary = "Show the guest agent's version and supported commands."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --jq .disabled[]',

@@ -3,7 +3,7 @@ import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentOsinfo extends VmAgentQuestionCommand<'get-osinfo'> {
-  static override summary = 'Show the operating system of a VM.'
+  static override summary = "Show a VM's operating system."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --jq .os.prettyName',

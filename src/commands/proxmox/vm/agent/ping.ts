@@ -3,9 +3,9 @@ import type {Guest} from '../../../../domain/guest.js'
 import type {AgentService} from '../../../../services/shell/agent.js'
 
 export default class VmAgentPing extends VmAgentCommand {
-  static override summary = 'Check whether the guest agent of a VM answers.'
+  static override summary = "Check whether a VM's guest agent responds."
   static override description =
-    'Exit code 0 if it answers. Otherwise (exit 6) the message says whether the agent is disabled in the configuration, the VM is not running, or there is no answer.'
+    'The exit code is 0 if the guest agent responds, and 6 if it does not. The error message tells you whether the agent is disabled, the VM is stopped, or the agent did not reply.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --json',

@@ -5,7 +5,7 @@ import type {AgentService} from '../../../../services/shell/agent.js'
 export default class VmAgentShutdown extends VmAgentCommand {
   static override summary = 'Shut down a VM through its guest agent, without waiting.'
   static override description =
-    'To wait for the shutdown, use "vm shutdown", which also uses the agent if it is enabled.'
+    'The command returns as soon as the shutdown is requested. To wait until the VM has stopped, use "vm shutdown", which also uses the guest agent if it is enabled.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
 
   protected async notify(agent: AgentService, vm: Guest): Promise<object> {

@@ -3,8 +3,8 @@ import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentTime extends VmAgentQuestionCommand<'get-time'> {
-  static override summary = 'Show the clock of a VM and its difference from this computer.'
-  static override description = 'The difference includes the time of the request.'
+  static override summary = "Show a VM's clock and its offset from this machine's clock."
+  static override description = "The offset is approximate because it includes the request's latency."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --jq .aheadSeconds',

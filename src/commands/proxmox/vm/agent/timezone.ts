@@ -3,7 +3,7 @@ import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentTimezone extends VmAgentQuestionCommand<'get-timezone'> {
-  static override summary = 'Show the time zone of a VM.'
+  static override summary = "Show a VM's time zone."
   static override examples = ['<%= config.bin %> <%= command.id %> web']
 
   protected readonly question = 'get-timezone'

@@ -3,7 +3,7 @@ import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
 import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 
 export default class VmAgentUsers extends VmAgentQuestionCommand<'get-users'> {
-  static override summary = 'List the users who are logged in to a VM.'
+  static override summary = 'List the users logged in to a VM.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
   static override flags = listFlags
 

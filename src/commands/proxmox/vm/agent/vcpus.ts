@@ -3,7 +3,7 @@ import {VmAgentQuestionCommand} from '../../../../cli/shell/agent-command.js'
 import type {AgentAnswers} from '../../../../domain/shell/agent-answers.js'
 
 export default class VmAgentVcpus extends VmAgentQuestionCommand<'get-vcpus'> {
-  static override summary = 'List the virtual CPUs of a VM.'
+  static override summary = "List a VM's virtual CPUs."
   static override examples = ['<%= config.bin %> <%= command.id %> web']
   static override flags = listFlags
 

@@ -6,15 +6,16 @@ import {GuestService} from '../../../../services/lookup/guests.js'
 const PARTS = ['user', 'network', 'meta'] as const
 
 export default class VmCloudinitDump extends BaseCommand {
-  static override summary = 'Print the cloud-init data that is generated for a VM.'
-  static override description = 'Parts that --cicustom replaces are not included. Passwords appear as hashes.'
+  static override summary = 'Print the cloud-init data that Proxmox VE generates for a VM.'
+  static override description =
+    'The output does not include custom files set with --cicustom. Passwords are shown as hashes.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web user',
     '<%= config.bin %> <%= command.id %> web network > network-config.yml',
   ]
   static override args = {
-    name: Args.string({description: 'Name or VMID.', required: true}),
-    part: Args.string({description: 'Part to print.', options: PARTS, required: true}),
+    name: Args.string({description: 'Name or VMID of the guest.', required: true}),
+    part: Args.string({description: 'Type of cloud-init data to print.', options: PARTS, required: true}),
   }
 
   override async run(): Promise<object> {

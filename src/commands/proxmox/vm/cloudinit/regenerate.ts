@@ -4,9 +4,9 @@ import {CloudInitService} from '../../../../services/guest-config/cloud-init.js'
 import type {GuestChange} from '../../../../services/lookup/guests.js'
 
 export default class VmCloudinitRegenerate extends GuestActionCommand {
-  static override summary = 'Regenerate cloud-init drives.'
+  static override summary = 'Regenerate the cloud-init drive of VMs.'
   static override description =
-    'For running VMs whose settings have changed; a stopped VM gets a new drive when it starts. Most guests read the drive only when they start.'
+    'Run this command after you change the cloud-init settings of a running VM. Proxmox VE also regenerates the drive whenever a VM starts. Most guests apply cloud-init settings only at boot.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> -l tag=lab',

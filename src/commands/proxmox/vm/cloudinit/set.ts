@@ -9,9 +9,10 @@ import type {ConfigChange, ConfigPreview} from '../../../../services/guest-confi
 type SetFlags = AccessFlags & GuestActionFlags
 
 export default class VmCloudinitSet extends GuestActionCommand<SetFlags, ConfigChange, ConfigPreview> {
-  static override summary = 'Change cloud-init settings: user, SSH keys, password, IP.'
-  static override description =
-    'Other settings keep their values; --ssh-key replaces all keys. A new address keeps the gateway if that is in its network. For a running VM, run "cloudinit regenerate" afterwards; most guests read the settings only when they start.'
+  static override summary = 'Set the cloud-init user, SSH keys, password or network of VMs.'
+  static override description = `Only the settings that you pass are changed. The --ssh-key flag replaces all existing keys. If you change the IP address, the gateway is kept as long as it is in the new subnet.
+
+For a running VM, run "vm cloudinit regenerate" afterwards. Most guests apply cloud-init settings only at boot.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web --user admin --ssh-key ~/.ssh/id_ed25519.pub',
     '<%= config.bin %> <%= command.id %> web --ip 192.0.2.5/24 --gateway 192.0.2.1 --dns 192.0.2.53 --search lab.example',

@@ -6,14 +6,14 @@ import {CloudInitService} from '../../../../services/guest-config/cloud-init.js'
 import {GuestService} from '../../../../services/lookup/guests.js'
 
 export default class VmCloudinitShow extends BaseCommand {
-  static override summary = 'Show the cloud-init settings of a VM.'
+  static override summary = "Show a VM's cloud-init settings."
   static override description =
-    'PENDING lists settings that are not on the cloud-init drive yet; see "cloudinit regenerate". Proxmox VE does not report pending addresses.'
+    'The PENDING column shows changes that are not on the cloud-init drive yet. Run "vm cloudinit regenerate" to write them to the drive. Proxmox VE does not report pending IP address changes.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     "<%= config.bin %> <%= command.id %> web --jq '.values.sshkeys'",
   ]
-  static override args = {name: Args.string({description: 'Name or VMID.', required: true})}
+  static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = listFlags
 
   override async run(): Promise<object> {

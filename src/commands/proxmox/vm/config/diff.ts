@@ -1,7 +1,7 @@
 import {GuestConfigDiffCommand} from '../../../../cli/guest-config/diff-command.js'
 
 export default class VmConfigDiff extends GuestConfigDiffCommand {
-  static override summary = 'Compare the configurations of two VMs, or of one at two points in time.'
+  static override summary = 'Compare VM configurations.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web db',
     '<%= config.bin %> <%= command.id %> web --at before-upgrade',

@@ -1,7 +1,7 @@
 import {GuestConfigSetCommand} from '../../../../cli/guest-config/set-command.js'
 
 export default class VmConfigSet extends GuestConfigSetCommand {
-  static override summary = 'Change the configuration of VMs.'
+  static override summary = 'Set configuration options on VMs.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web cores=4 memory=8192',
     '<%= config.bin %> <%= command.id %> web onboot=yes --delete description',

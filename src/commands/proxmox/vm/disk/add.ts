@@ -3,8 +3,9 @@ import {newDiskArgs, GuestDiskPlaceCommand, vmPlaceFlags} from '../../../../cli/
 
 export default class VmDiskAdd extends GuestDiskPlaceCommand {
   static override summary = 'Add a new disk to a VM.'
-  static override description =
-    'A running VM gets it immediately if the bus allows it (scsi, virtio). Options: ssd, discard, iothread, cache=…, backup=no, ro, format=….'
+  static override description = `SCSI and VirtIO disks are hot-plugged into a running VM.
+
+The DISK argument accepts these options: ssd, discard, iothread, cache=MODE, backup=no, ro and format=FORMAT.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web local-lvm:32GiB',
     '<%= config.bin %> <%= command.id %> web local-lvm:100GiB,ssd,discard,iothread --slot scsi3',

@@ -1,8 +1,8 @@
 import {GuestDiskDetachCommand} from '../../../../cli/device/disk-remove-commands.js'
 
 export default class VmDiskDetach extends GuestDiskDetachCommand {
-  static override summary = 'Detach a disk from a VM and keep its volume.'
+  static override summary = 'Detach a disk from a VM but keep its data.'
   static override description =
-    'The volume stays with the VM as unusedN: you can attach it again, reassign it or remove it.'
+    "The volume stays in the VM's configuration as an unused disk (unusedN). You can attach, reassign or remove the volume later."
   static override examples = ['<%= config.bin %> <%= command.id %> web scsi1']
 }

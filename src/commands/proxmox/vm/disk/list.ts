@@ -1,8 +1,9 @@
 import {GuestDiskListCommand} from '../../../../cli/device/disk-list-command.js'
 
 export default class VmDiskList extends GuestDiskListCommand {
-  static override summary = 'List the disks and drives of a VM.'
-  static override description = 'Includes unused disks, and changes that take effect after a restart (PENDING).'
+  static override summary = "List a VM's disks and CD-ROM drives."
+  static override description =
+    'The list includes unused disks. The PENDING column shows changes that take effect at the next restart.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     "<%= config.bin %> <%= command.id %> web --jq '.[] | select(.unused) | .volume'",

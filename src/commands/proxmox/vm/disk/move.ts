@@ -2,9 +2,9 @@ import {Flags} from '@oclif/core'
 import {GuestDiskMoveCommand, moveFlags} from '../../../../cli/device/disk-change-commands.js'
 
 export default class VmDiskMove extends GuestDiskMoveCommand {
-  static override summary = 'Move a disk of a VM to another storage or format.'
+  static override summary = 'Move a VM disk to another storage or convert its format.'
   static override description =
-    'Works while the VM is running. The old volume is kept as unusedN unless you add --delete-source.'
+    'You can move a disk while the VM is running. The original volume is kept as an unused disk unless you pass --delete-source.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web scsi0 nas',
     '<%= config.bin %> <%= command.id %> web scsi0 nas --delete-source --format qcow2',
@@ -12,7 +12,7 @@ export default class VmDiskMove extends GuestDiskMoveCommand {
   static override flags = {
     ...moveFlags,
     format: Flags.option({
-      description: 'Disk format on a file storage [default: qcow2].',
+      description: 'Disk format on file-based storage. Default: qcow2.',
       options: ['raw', 'qcow2', 'vmdk'] as const,
     })(),
   }

@@ -4,9 +4,12 @@ import {GuestFileService} from '../../../../services/shell/files.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmFilePull extends GuestFilePullCommand {
-  static override summary = 'Copy a file out of a VM through its guest agent.'
-  static override description =
-    'For files up to 16 MiB, a limit of Proxmox VE. The local file appears only when it is complete. For larger files, use: scp "$(homelab proxmox vm ip NAME)":FILE .'
+  static override summary = 'Copy a file from a VM through its guest agent.'
+  static override description = `Proxmox VE limits the file size to 16 MiB. An interrupted copy leaves no partial local file.
+
+To copy a larger file, use scp:
+
+  scp "$(homelab proxmox vm ip NAME)":FILE .`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web /var/log/nginx/error.log .',
     '<%= config.bin %> <%= command.id %> web /etc/hosts -',

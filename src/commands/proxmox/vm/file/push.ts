@@ -5,9 +5,12 @@ import type {Guest} from '../../../../domain/guest.js'
 import {MAX_PUSH_BYTES, GuestFileService} from '../../../../services/shell/files.js'
 
 export default class VmFilePush extends GuestFilePushCommand {
-  static override summary = 'Copy a file into a VM through its guest agent.'
-  static override description =
-    'For files up to 16 MiB. Above 42 KiB, the guest needs /bin/sh, base64 and sha256sum, and a MiB takes about a second. An existing file keeps its owner and mode. For larger files, use: scp FILE "$(homelab proxmox vm ip NAME)":'
+  static override summary = 'Copy a file to a VM through its guest agent.'
+  static override description = `The maximum file size is 16 MiB, and copying takes about one second per MiB. For files over 42 KiB, the VM needs /bin/sh, base64 and sha256sum. If the destination file exists, it keeps its owner and permissions.
+
+To copy a larger file, use scp:
+
+  scp FILE "$(homelab proxmox vm ip NAME)":`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web nginx.conf /etc/nginx/nginx.conf',
     '<%= config.bin %> <%= command.id %> web site.tar.gz /srv/',

@@ -1,8 +1,9 @@
 import {GuestNicSetCommand, vmNicFlags} from '../../../../cli/device/nic-commands.js'
 
 export default class VmNicSet extends GuestNicSetCommand {
-  static override summary = 'Change a network card of a VM.'
-  static override description = 'Options you do not name keep their values, including the MAC address.'
+  static override summary = "Update a VM's network interface."
+  static override description =
+    'Only the settings that you pass are changed. The interface keeps its MAC address unless you pass --mac.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web net0 --bridge vmbr1 --vlan 20',
     '<%= config.bin %> <%= command.id %> web net0 --link-down',

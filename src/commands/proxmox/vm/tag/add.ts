@@ -2,7 +2,8 @@ import {GuestTagCommand} from '../../../../cli/guest-config/tag-command.js'
 
 export default class VmTagAdd extends GuestTagCommand {
   static override summary = 'Add tags to VMs.'
-  static override description = 'With -l or --all, all arguments are tags. Existing tags are kept.'
+  static override description =
+    'Existing tags are kept. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web prod backup',
     '<%= config.bin %> <%= command.id %> -l pool=lab backup',

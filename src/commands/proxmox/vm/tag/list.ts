@@ -1,7 +1,7 @@
 import {GuestTagListCommand} from '../../../../cli/guest-config/tag-command.js'
 
 export default class VmTagList extends GuestTagListCommand {
-  static override summary = 'List the tags of VMs and which guests have them.'
+  static override summary = 'List tags and the VMs that use them.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> web',

@@ -1,9 +1,10 @@
 import {VmFreezeCommand} from '../../../../../cli/shell/agent-command.js'
 
 export default class VmAgentFsfreezeFreeze extends VmFreezeCommand {
-  static override summary = 'Freeze the file systems of a VM, for a consistent copy of its disks.'
-  static override description =
-    'All data is written to the disks, and programs in the guest that write are blocked until you thaw the file systems, so do it within seconds. Backups and snapshots of Proxmox VE do this by themselves.'
+  static override summary = "Freeze a VM's file systems."
+  static override description = `Freezing flushes all data to disk and blocks further writes, so that you can take a consistent copy of the disks. Run "vm agent fsfreeze thaw" within seconds, because programs in the VM hang while they wait to write.
+
+You do not need this command for Proxmox VE backups and snapshots, which freeze the file systems automatically.`
   static override examples = ['<%= config.bin %> <%= command.id %> db']
 
   protected readonly frozen = true

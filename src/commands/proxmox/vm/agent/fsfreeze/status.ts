@@ -3,7 +3,7 @@ import type {Guest} from '../../../../../domain/guest.js'
 import type {AgentService} from '../../../../../services/shell/agent.js'
 
 export default class VmAgentFsfreezeStatus extends VmAgentCommand {
-  static override summary = 'Show whether the file systems of a VM are frozen.'
+  static override summary = "Show whether a VM's file systems are frozen."
   static override examples = [
     '<%= config.bin %> <%= command.id %> db',
     '<%= config.bin %> <%= command.id %> db --jq .frozen',

@@ -1,8 +1,8 @@
 import {VmFreezeCommand} from '../../../../../cli/shell/agent-command.js'
 
 export default class VmAgentFsfreezeThaw extends VmFreezeCommand {
-  static override summary = 'Thaw the frozen file systems of a VM.'
-  static override description = 'Does nothing if they are not frozen.'
+  static override summary = "Unfreeze a VM's file systems."
+  static override description = 'The command does nothing if the file systems are not frozen.'
   static override examples = ['<%= config.bin %> <%= command.id %> db']
 
   protected readonly frozen = false

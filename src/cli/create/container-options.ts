@@ -34,13 +34,13 @@ export const containerOptions = {
     key: 'mounts',
     api: String.raw`mp\d+`,
   }),
-  privileged: only('Create a privileged container. Its root user is also root on the node.'),
+  privileged: only('Create a privileged container, whose root user is also root on the node.'),
   nesting: yesNo('Enable nesting, which systemd needs. On by default for unprivileged containers.'),
   feature: list('Enable a container feature, e.g. keyctl or mount=nfs (root@pam only)', 'FEATURE', {
     key: 'features',
     api: 'features',
   }),
-  timezone: text('Time zone, e.g. Europe/Berlin, or host.', 'ZONE', {send: timeZoneValue}),
+  timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's time zone.", 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
     net: list(
       'Define a network interface in one value, e.g. name=eth1,bridge=vmbr1,ip=dhcp. Use "none" for no network',

@@ -18,8 +18,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = {
     for: conditionFlag({
-      description:
-        'Condition to wait for, e.g. running, ip4 or tcp:22. The description above lists all conditions; repeatable.',
+      description: 'Condition to wait for, e.g. running, ip4 or tcp:22; repeatable.',
       required: true,
     }),
     any: Flags.boolean({

@@ -7,7 +7,7 @@ import {ListCommand} from '../list-command.js'
 
 /** Lists the paths of the API, without a server. */
 export abstract class ApiPathsCommand extends ListCommand<ApiPath, unknown, {readonly text?: string}> {
-  static override args = {text: Args.string({description: 'List only paths that contain this text.'})}
+  static override args = {text: Args.string({description: 'List only API paths that contain this text.'})}
   protected readonly noun = 'paths'
   protected override readonly nameKey = 'path'
   protected readonly columns = [{key: 'path', whole: true}, {key: 'methods'}, {key: 'parameters', default: false}]

@@ -13,7 +13,7 @@ export const notifyFlag = {
   ),
 }
 
-export const NOTIFY_HELP = `Use --notify-cmd to run a local shell command when the wait ends. The command also runs after a failure or timeout, but not after Ctrl-C. It receives the result in these environment variables:
+export const NOTIFY_HELP = `Use --notify-cmd to run a local shell command when the wait ends. The command also runs after a failure or timeout, but not after Ctrl-C. The notify command receives the result in these environment variables:
 - HOMELAB_TASK_OUTCOME: the worst outcome of all tasks (ok, warnings, timeout or failed)
 - HOMELAB_TASK_UPIDS: the task IDs, separated by spaces
 - HOMELAB_TASK_COUNT: the number of tasks

@@ -12,7 +12,7 @@ const coverageFlags = {
   'max-age': durationFlag({
     description: 'Exit with code 10 if a guest has no backup within this duration, e.g. 26h or 8d.',
   }),
-  templates: Flags.boolean({description: 'Include templates.'}),
+  templates: Flags.boolean({description: 'Also check VM and container templates.'}),
 }
 
 export default class BackupCoverage extends ListCommand<GuestCoverage, FlagValues<typeof coverageFlags>> {
@@ -21,7 +21,7 @@ export default class BackupCoverage extends ListCommand<GuestCoverage, FlagValue
 
 Use --max-age for monitoring. The exit code is then 10 if a guest has no backup within that duration. The exit code is also 10 if an unreadable storage or backup prevents the check.
 
-The check ignores incomplete backups, damaged backups and the safety copies made by "backup restore --in-place". It also ignores backups of a different guest that had the same VMID.`
+The check ignores incomplete backups, damaged backups and the safety copies made by "backup restore --in-place". Backups of a different guest that had the same VMID do not count either.`
 
   static override strict = false
   static override args = {

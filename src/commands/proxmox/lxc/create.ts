@@ -8,7 +8,7 @@ export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
   static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching file, such as debian-12-standard_12.7-1_amd64.tar.zst. You can also pass a full file name or a volume ID.
 
-By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. It gets one network interface on vmbr0, configured by DHCP.
+By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP.
 
 To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. The clone keeps the template's settings unless you override them. The --net and --mount flags add devices to the clone.
 

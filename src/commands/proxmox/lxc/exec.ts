@@ -15,7 +15,7 @@ export default class LxcExec extends GuestExecCommand<LxcExecFlags> {
 
 By default, homelab logs in as root at the node's cluster address. Other SSH users need sudo access to pct. To change the SSH settings, add an ssh section to the context in your config file:
 
-  ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
+ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
 
 Input and output pass through unchanged, and interactive programs work when you run homelab in a terminal.
 

@@ -22,7 +22,7 @@ export default class StorageAddBtrfs extends StorageAddCommand {
   static override flags = {
     ...directoryFlags,
     nocow: Flags.boolean({
-      description: 'Disable copy-on-write. This speeds up random writes but turns off data checksums.',
+      description: 'Disable copy-on-write, which speeds up random writes but turns off data checksums.',
     }),
     ...addFlags('btrfs'),
     ...sharedFlag,

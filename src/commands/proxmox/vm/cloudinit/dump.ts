@@ -15,7 +15,7 @@ export default class VmCloudinitDump extends BaseCommand {
   ]
   static override args = {
     name: Args.string({description: 'Name or VMID of the guest.', required: true}),
-    part: Args.string({description: 'Type of cloud-init data to print.', options: PARTS, required: true}),
+    part: Args.string({description: 'Section of the cloud-init data to print.', options: PARTS, required: true}),
   }
 
   override async run(): Promise<object> {

@@ -32,8 +32,7 @@ type PlaceFlags = Partial<
 export const newDiskArgs = {
   name: guestArg,
   disk: Args.string({
-    description:
-      'Storage, size and options of the new disk, e.g. local-lvm:32GiB,backup. A size without a unit means GiB.',
+    description: 'Storage, size and options of the new disk, e.g. local-lvm:32GiB,backup (the default unit is GiB).',
     required: true,
   }),
 }

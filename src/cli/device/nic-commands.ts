@@ -27,7 +27,7 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
     name: guestArg,
     nic: Args.string({
       description:
-        "Options of the new interface, e.g. bridge=vmbr0,vlan=20. The default bridge is the one that the guest's first interface uses.",
+        "Options of the new interface, e.g. bridge=vmbr0,vlan=20 (default bridge: same as the guest's first interface).",
       required: true,
     }),
   }

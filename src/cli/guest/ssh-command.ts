@@ -13,7 +13,7 @@ import {AddressService} from '../../services/guest/addresses.js'
 export abstract class GuestSshCommand extends BaseCommand {
   static override strict = false
   static override args = {
-    name: Args.string({description: 'Name or VMID of the guest. Put any ssh arguments after --.', required: true}),
+    name: Args.string({description: 'Name or VMID of the guest.', required: true}),
   }
 
   static override flags = {

@@ -30,7 +30,7 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     name,
     local: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
     remote: Args.string({
-      description: 'Absolute destination path in the guest. End the path with / to copy into a directory.',
+      description: 'Absolute destination path in the guest (a trailing / means a directory).',
       required: true,
     }),
   }

@@ -46,7 +46,7 @@ export const sharedFlag = {
 
 /** Flags for directories on the nodes. */
 export const directoryFlags = {
-  path: Flags.string({description: 'Path of the directory on the nodes.', helpValue: 'PATH', required: true}),
+  path: Flags.string({description: 'Path of the directory.', helpValue: 'PATH', required: true}),
   'is-mountpoint': textFlag(
     'Treat the storage as offline unless a file system is mounted at its path. Pass yes, no, or the path of another mount point.',
     'yes|no|PATH',

@@ -10,7 +10,7 @@ export default class StorageAdd extends BaseCommand {
     '<%= config.bin %> <%= command.id %> nfs nas --server nas.lan --export /srv/pve --content images,iso,backup',
   ]
   static override args = {
-    type: Args.string({description: 'Type of storage to add.', options: [...STORAGE_TYPES], required: true}),
+    type: Args.string({description: 'Type of the storage.', options: [...STORAGE_TYPES], required: true}),
   }
 
   override async run(): Promise<object> {

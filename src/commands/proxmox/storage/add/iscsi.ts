@@ -14,7 +14,7 @@ export default class StorageAddIscsi extends StorageAddCommand {
 
   static override flags = {
     portal: Flags.string({
-      description: 'Address of the iSCSI portal, with an optional port. The default port is 3260.',
+      description: 'Address of the iSCSI portal, with an optional port (default: 3260).',
       helpValue: 'HOST[:PORT]',
       required: true,
     }),

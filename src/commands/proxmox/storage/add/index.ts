@@ -4,7 +4,7 @@ import {BaseCommand} from '../../../../cli/base-command.js'
 import {STORAGE_TYPES} from '../../../../domain/storage/types.js'
 
 export default class StorageAdd extends BaseCommand {
-  static override summary = 'Add a storage; on a terminal, asks for what it needs.'
+  static override summary = 'Add a storage, with interactive prompts for its settings.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nfs nas --server nas.lan --export /srv/pve --content images,iso,backup',

@@ -4,27 +4,39 @@ import {createRequire} from 'node:module'
 import path from 'node:path'
 import {stripVTControlCharacters} from 'node:util'
 
-/** Apart from those of the flags. */
-const VARIABLES = [
-  ['HOMELAB_ENDPOINTS', 'URLs of the cluster, separated by commas; replaces the configuration file, e.g. in CI.'],
-  ['HOMELAB_FINGERPRINT, HOMELAB_CA_FILE', 'SHA-256 fingerprint of the certificate, or the CA that signed it.'],
+/** Environment variables that have no flag. */
+export const VARIABLES = [
+  [
+    'HOMELAB_ENDPOINTS',
+    'Comma-separated API URLs of the cluster. Use this variable to connect without a config file, for example in CI.',
+  ],
+  [
+    'HOMELAB_FINGERPRINT',
+    'SHA-256 fingerprint of the TLS certificate to trust. Separate the fingerprints of several nodes with commas.',
+  ],
+  ['HOMELAB_CA_FILE', 'PEM file with the certificate authority of the cluster.'],
+  ['HOMELAB_TOKEN_ID', 'ID of the API token to log in with, in the form user@realm!name.'],
+  ['HOMELAB_TOKEN_SECRET', 'Secret of the API token in HOMELAB_TOKEN_ID.'],
+  ['HOMELAB_USER', 'User to log in with instead of an API token, such as root@pam.'],
+  ['HOMELAB_PASSWORD', 'Password of the user in HOMELAB_USER.'],
+  ['HOMELAB_CONFIG_DIR', 'Folder for config files and saved secrets.'],
+  [
+    'HOMELAB_STATE_DIR',
+    'Folder for state data. If only HOMELAB_CONFIG_DIR is set, homelab uses the subfolder "state" there.',
+  ],
+  ['HOMELAB_CACHE_DIR', 'Folder for cached data.'],
+  ['HOMELAB_AUTOPILOT_FILE', 'Path of the autopilot config file.'],
   [
     'HOMELAB_SIMULATOR_SSH',
-    'If 1, SSH and connections to guests are real even for a simulator. For tests with a stand-in for ssh.',
+    'Set to 1 to run the real ssh program and open real connections to guests even when the cluster is simulated. Intended for tests that replace ssh with a stub.',
   ],
-  ['HOMELAB_TOKEN_ID, HOMELAB_TOKEN_SECRET', 'API token.'],
-  ['HOMELAB_USER, HOMELAB_PASSWORD', 'User and password, instead of a token.'],
-  ['HOMELAB_CONFIG_DIR', 'Folder of the configuration.'],
-  ['HOMELAB_STATE_DIR', 'Folder of the state.'],
-  ['HOMELAB_CACHE_DIR', 'Folder of the cache.'],
-  ['HOMELAB_AUTOPILOT_FILE', 'File with the rules of the autopilot.'],
 ]
-const FILES = [
-  ['~/.config/homelab/config.yaml', 'Contexts, defaults and machine classes.'],
-  ['~/.config/homelab/homelab-autopilot.yaml', 'Rules of the autopilot.'],
-  ['.homelab.yaml, homelab.yaml', 'Project file, in the current folder or above it.'],
-  ['~/.local/share/homelab', 'State: tasks, drains and backup runs.'],
-  ['~/.cache/homelab', 'Cache; can be deleted at any time.'],
+export const FILES = [
+  ['~/.config/homelab/config.yaml', 'Your contexts, defaults for new guests and machine classes.'],
+  ['~/.config/homelab/homelab-autopilot.yaml', 'The autopilot config file.'],
+  ['.homelab.yaml, homelab.yaml', 'Project config file. homelab searches the current folder and its parent folders.'],
+  ['~/.local/share/homelab', 'State data, such as records of tasks, node drains and autopilot runs.'],
+  ['~/.cache/homelab', 'Cached data. You can delete this folder at any time.'],
 ]
 
 /**
@@ -43,7 +55,7 @@ export async function writeReference(dist, program) {
 }
 
 /** One page for the program, then one for each topic. A section has a `text`, `code`, or `rows` of a term and its meaning. */
-async function pagesOf(require, {commands, pjson, topics}) {
+export async function pagesOf(require, {commands, pjson, topics}) {
   const {CommandPage} = require('./cli/help.cjs')
   const config = {bin: pjson.oclif.bin, topicSeparator: ' '}
 

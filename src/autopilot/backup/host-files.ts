@@ -68,7 +68,7 @@ function namesOf(folder: string, paths: readonly string[]): string[] {
 }
 
 /** Default time limit for `pre` and `post`. */
-const COMMAND_MS = 3_600_000
+export const COMMAND_MS = 3_600_000
 const UNLOCK_MS = 600_000
 /** Time limit for merging the changes made during a backup into the disk of a virtual machine. */
 const THAW_MS = 2 * 3_600_000

@@ -7,7 +7,8 @@ import {textWithLink, withoutMentions} from './literal.js'
 
 export const apprise = channelKind({
   type: 'apprise',
-  settings: {urls: requiredSecret('Addresses in the format of Apprise, one a line.')},
+  description: 'Sends notifications through Apprise. The `apprise` program must be installed.',
+  settings: {urls: requiredSecret('Apprise URLs, one per line.')},
   /** The URLs contain passwords, which other users could read in the arguments of the command. They are passed in a private file instead. */
   async send({urls}, {title, ...message}, {programs}) {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-'))

@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {Program, Programs} from '../programs/program.js'
+import {described} from '../../domain/described.js'
 import {words, wordsOf} from '../settings/fields.js'
 import {channelKind} from './kind.js'
 
@@ -8,7 +9,13 @@ const MOST_MS = 60_000
 
 export const command = channelKind({
   type: 'command',
-  settings: {command: words},
+  description: 'Runs a command for each notification.',
+  settings: {
+    command: described(
+      words,
+      'Command to run, without a shell. The command receives the notification as JSON on stdin and must finish within one minute.',
+    ),
+  },
   async send({command: line}, message, {programs}) {
     const [file = '', ...args] = wordsOf(line)
     return sendWith({command: file, args}, `${JSON.stringify(message)}\n`, programs)

@@ -6,7 +6,8 @@ const MOST_CHARACTERS = 2000
 
 export const discord = channelKind({
   type: 'discord',
-  settings: {url: requiredSecret('Address of the webhook.')},
+  description: 'Posts notifications to a Discord channel.',
+  settings: {url: requiredSecret('URL of the Discord webhook.')},
   send: ({url}, message) =>
     post(
       url,

@@ -1,9 +1,9 @@
 import {Readable} from 'node:stream'
 import {err, ok, type Result} from 'neverthrow'
 import type SMTPConnection from 'nodemailer/lib/smtp-connection'
-import * as z from 'zod/mini'
 import {failure, type Failure} from '../../domain/failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
+import {described, optional} from '../../domain/described.js'
 import {port, text, words} from '../settings/fields.js'
 import {channelKind, secret} from './kind.js'
 import {textWithLink} from './literal.js'
@@ -22,10 +22,19 @@ interface MailServer extends Trust {
 
 export const email = channelKind({
   type: 'email',
+  description: 'Sends email through an SMTP server.',
   settings: {
-    ...{smtp_host: text, smtp_port: port, smtp_user: z.optional(text)},
-    smtp_password: secret('Password of the mail server.'),
-    ...{from: text, to: words, ...trustSettings},
+    smtp_host: described(text, 'Host name of the SMTP server.'),
+    smtp_port: optional(
+      port,
+      'Port of the SMTP server. Port 465 uses implicit TLS, and other ports use STARTTLS.',
+      SUBMISSION_PORT,
+    ),
+    smtp_user: optional(text, 'User name for the SMTP server. Omit this key if the server needs no login.'),
+    smtp_password: secret('Password for `smtp_user`.'),
+    from: described(text, 'Email address of the sender.'),
+    to: described(words, 'Email addresses of the recipients.'),
+    ...trustSettings,
   },
   async send({from, to, ...server}, {id, title, ...message}) {
     const {default: MailComposer} = await import('nodemailer/lib/mail-composer')

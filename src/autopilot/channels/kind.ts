@@ -37,6 +37,8 @@ export interface Means {
 export interface ChannelKind {
   /** The `type` of the channel in the autopilot file. */
   readonly type: string
+  /** Explains the type in editors and in the reference. */
+  readonly description: string
   readonly settings: ChannelSettings
   /**
    * Tries once to send a message. Fails with `outcome-unknown` if it may have arrived although the server did not answer, and with
@@ -63,6 +65,7 @@ export function isSecret(setting: SecretSetting | z.ZodMiniType): setting is Sec
 /** Defines a kind of channel. The types of its settings follow from its schema. */
 export function channelKind<S extends ChannelSettings>(kind: {
   readonly type: string
+  readonly description: string
   readonly settings: S
   send(settings: Values<S>, message: Message, means: Means): PromiseLike<Result<void, Failure>>
   check?(settings: Values<S>): PromiseLike<Result<void, Failure>>

@@ -8,9 +8,10 @@ const MOST_BYTES = 4000
 
 export const ntfy = channelKind({
   type: 'ntfy',
+  description: 'Publishes notifications to an ntfy topic.',
   settings: {
-    url: requiredSecret('Server and topic, e.g. https://ntfy.sh/my-lab.'),
-    token: secret('Access token.'),
+    url: requiredSecret('URL of the ntfy topic, such as `https://ntfy.sh/my-lab`.'),
+    token: secret('Access token for a protected ntfy topic.'),
     ...trustSettings,
   },
   async send({token, url, ...trust}, {id, problem, text, title, url: click}) {

@@ -8,9 +8,10 @@ const MOST_TEXT = 1024
 
 export const pushover = channelKind({
   type: 'pushover',
+  description: 'Sends notifications through Pushover.',
   settings: {
-    user: requiredSecret('Key of the user or group.'),
-    token: requiredSecret('Token of the application.'),
+    user: requiredSecret('Pushover user key or group key.'),
+    token: requiredSecret('API token of your Pushover application.'),
   },
   // Problems are sent with high priority, which makes a sound even in quiet hours.
   send: ({token, user}, {problem, text, title, url}) =>

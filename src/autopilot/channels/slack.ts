@@ -8,7 +8,8 @@ const ESCAPES = dictionary<string>({'&': '&amp;', '<': '&lt;', '>': '&gt;'})
 
 export const slack = channelKind({
   type: 'slack',
-  settings: {url: requiredSecret('Address of the incoming webhook.')},
+  description: 'Posts notifications to a Slack channel.',
+  settings: {url: requiredSecret('URL of the Slack incoming webhook.')},
   send: ({url}, message) =>
     post(
       url,

@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
-import {described, text} from '../settings/fields.js'
+import {described} from '../../domain/described.js'
+import {text} from '../settings/fields.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {cut} from './literal.js'
 import {post} from './post.js'
@@ -8,9 +9,10 @@ const MOST_CHARACTERS = 4096
 
 export const telegram = channelKind({
   type: 'telegram',
+  description: 'Sends notifications through a Telegram bot.',
   settings: {
-    url: requiredSecret('Address with the token of the bot: https://api.telegram.org/botTOKEN/sendMessage.'),
-    chat_id: described(z.union([text, z.int()]), 'Id of the chat.'),
+    url: requiredSecret('Bot API URL that includes the bot token: `https://api.telegram.org/botTOKEN/sendMessage`.'),
+    chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
   },
   send({chat_id: chat, url}, {id, text, title, url: link}) {
     const literal = cut(`${title}\n${text}`, MOST_CHARACTERS - (link?.length ?? 0) - 1)

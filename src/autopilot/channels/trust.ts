@@ -3,17 +3,16 @@ import type {Socket} from 'node:net'
 import type {ConnectionOptions, TLSSocket} from 'node:tls'
 import * as z from 'zod/mini'
 import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
-import {described, path} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {path} from '../settings/fields.js'
 
 /** Settings for a server at home, whose certificate no public authority has signed. */
 export const trustSettings = {
-  fingerprint: z.optional(
-    described(
-      z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
-      'SHA-256 fingerprint of its certificate, for a server with a certificate of its own.',
-    ),
+  fingerprint: optional(
+    z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
+    'SHA-256 fingerprint of the TLS certificate of the server. Use this key to trust a self-signed certificate.',
   ),
-  ca_file: z.optional(described(path, 'File with the authority that has signed its certificate.')),
+  ca_file: optional(path, 'PEM file with the certificate authority that signed the TLS certificate of the server.'),
 }
 
 export interface Trust {

@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
-import {described, text} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {text} from '../settings/fields.js'
 import {discord} from './discord.js'
 import {gotify} from './gotify.js'
 import {channelKind, requiredSecret} from './kind.js'
@@ -13,12 +14,15 @@ export const FORMATS = {slack, discord, telegram, gotify}
 
 export const webhook = channelKind({
   type: 'webhook',
+  description: 'Sends each notification as JSON in an HTTP POST request.',
   settings: {
-    url: requiredSecret('Where to send a POST request.'),
-    format: z.optional(
-      described(z.enum(['json', ...(Object.keys(FORMATS) as (keyof typeof FORMATS)[])]), 'By default json.'),
+    url: requiredSecret('URL that receives the POST request.'),
+    format: optional(
+      z.enum(['json', ...(Object.keys(FORMATS) as (keyof typeof FORMATS)[])]),
+      'Format of the request body. For formats other than `json`, prefer the channel type of the same name.',
+      'json',
     ),
-    chat_id: z.optional(z.union([text, z.int()])),
+    chat_id: optional(z.union([text, z.int()]), 'ID of the Telegram chat. Required for `format: telegram`.'),
     ...trustSettings,
   },
   send: ({format = 'json', ...settings}, message, means) =>

@@ -1,12 +1,16 @@
-import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import type {RemoteHost} from '../programs/program.js'
+import {optional} from '../../domain/described.js'
 import {sshHost, words, wordsOf} from '../settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
-const settings = {host: sshHost, command: z.optional(words), script: z.optional(words)}
+const settings = {
+  command: optional(words, 'Command to run, without a shell. Either `command` or `script` is required.'),
+  script: optional(words, 'Alias for `command`.'),
+  host: sshHost,
+}
 
 const MOST_BYTES = 2 ** 20
 /** Exit codes with which `systemctl is-active` prints a state. */
@@ -23,6 +27,7 @@ export interface CommandCheck extends HealthCheck {
 
 export const command: CheckKind = {
   type: 'command',
+  description: 'Passes if a command exits with code 0.',
   otherTypes: ['database', 'custom'],
   settings,
   read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({

@@ -1,18 +1,19 @@
-import * as z from 'zod/mini'
-import {described, hostName, text} from '../settings/fields.js'
+import {described, optional} from '../../domain/described.js'
+import {hostName, text} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
 import {words} from './socket.js'
 
 const settings = {
-  name: hostName,
-  server: z.optional(described(hostName, 'Address of the server; by default that of this computer.')),
-  address: z.optional(described(text, 'Address that must be in the answer.')),
+  name: described(hostName, 'DNS name to resolve.'),
+  server: optional(hostName, 'IP address of the DNS server to query. Default: the DNS server of this machine.'),
+  address: optional(text, 'IP address that the DNS response must contain. Default: any IPv4 address.'),
 }
 type DnsCheck = CheckWith<typeof settings>
 
 export const dns: CheckKind = {
   type: 'dns',
+  description: 'Passes if a DNS name resolves.',
   settings,
   serverOf: ({server = 'the default DNS server'}: DnsCheck) => server.replace(/^([\d.]+|\[.*\]):\d+$/, '$1'),
   targetOf: ({name}: DnsCheck) => name,

@@ -1,13 +1,15 @@
+import {described} from '../../domain/described.js'
 import {sshHost, text} from '../settings/fields.js'
 import {command} from './command.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
 const STATE = '{{.State.Status}}{{if .State.Health}} {{.State.Health.Status}}{{end}}'
-const settings = {container: text, host: sshHost}
+const settings = {container: described(text, 'Name or ID of the Docker container.'), host: sshHost}
 
 export const docker: CheckKind = {
   ...command,
   type: 'docker',
+  description: 'Passes if a Docker container is running and is not unhealthy.',
   otherTypes: [],
   settings,
   read: ({container, host}: CheckWith<typeof settings>, service) => ({

@@ -3,28 +3,29 @@ import type {TLSSocket} from 'node:tls'
 import * as z from 'zod/mini'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
-import {count, described, flag, text, webAddress} from '../settings/fields.js'
+import {described, optional} from '../../domain/described.js'
+import {count, text, webAddress} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckMeans, CheckWith, InsideCheck, Problem} from './kind.js'
 import {lookupOf, words} from './socket.js'
 
 const settings = {
-  url: webAddress,
-  expected_status: z.optional(
-    described(
-      z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
-      'Accepted status codes; by default, all below 400. Redirects on the same host are followed, unless one of these codes is a redirect.',
-    ),
+  url: described(webAddress, 'URL to request with GET.'),
+  expected_status: optional(
+    z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
+    'Accepted HTTP status codes. The check follows redirects on the same host unless you list a redirect code. Default: any code below 400.',
   ),
-  contains: z.optional(described(text, 'Text that must be in the answer.')),
-  json: z.optional(
-    described(
-      z.record(text, z.union([z.string(), z.number(), z.boolean(), z.literal(null)])),
-      'Values that must be in a JSON answer, by their path, e.g. {data.state: ready}.',
-    ),
+  contains: optional(text, 'Text that the response body must contain.'),
+  json: optional(
+    z.record(text, z.union([z.string(), z.number(), z.boolean(), z.literal(null)])),
+    'Values that the JSON response must contain, by dotted path, such as `{data.state: ready}`.',
   ),
-  certificate_days: z.optional(described(count, 'Least number of days that the certificate is still valid.')),
-  verify_ssl: flag,
+  certificate_days: optional(count, 'Minimum number of days until the TLS certificate expires.'),
+  verify_ssl: optional(
+    z.boolean(),
+    'Set to `false` to accept any TLS certificate, such as a self-signed certificate.',
+    true,
+  ),
 }
 export type HttpCheck = CheckWith<typeof settings>
 
@@ -35,6 +36,7 @@ const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|
 
 export const http: CheckKind = {
   type: 'http',
+  description: 'Passes if a URL returns the expected HTTP response.',
   settings,
   hostOf,
   targetOf({url}: HttpCheck) {

@@ -41,6 +41,8 @@ export type CheckWith<S extends CheckSettings> = HealthCheck & {readonly [K in k
 export interface CheckKind {
   /** The `type` of the check in the autopilot file. */
   readonly type: string
+  /** Explains the type in editors and in the reference. */
+  readonly description: string
   /** Other types in the autopilot file that mean the same. */
   readonly otherTypes?: readonly string[]
   /** Absent if the file cannot contain such checks, because they follow from the type of a service. */

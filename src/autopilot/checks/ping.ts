@@ -1,3 +1,4 @@
+import {described} from '../../domain/described.js'
 import {hostName} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
@@ -5,11 +6,12 @@ import type {CheckKind, CheckWith} from './kind.js'
 /** In a container without CAP_NET_RAW, or behind a firewall for what this computer sends. */
 const NOT_PERMITTED = /not permitted|permission denied|cap_net_raw/i
 
-const settings = {host: hostName}
+const settings = {host: described(hostName, 'Host name or IP address to ping.')}
 type PingCheck = CheckWith<typeof settings>
 
 export const ping: CheckKind = {
   type: 'ping',
+  description: 'Passes if a host responds to ping.',
   settings,
   usesPrograms: true,
   hostOf: ({host}: PingCheck) => host,

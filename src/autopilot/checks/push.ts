@@ -1,18 +1,20 @@
-import * as z from 'zod/mini'
 import {formatDuration, parseDuration} from '../../domain/time/duration.js'
-import {described, duration} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {duration} from '../settings/fields.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
+const DEFAULT_INTERVAL = '25h'
+
 const settings = {
-  interval: z.optional(described(duration, 'Longest time between two reports; by default 25h.')),
+  interval: optional(duration, 'Maximum time between two requests to the push URL.', DEFAULT_INTERVAL),
 }
 type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonly intervalMs: number}
-
-const DEFAULT_INTERVAL = '25h'
 
 /** Succeeds if a script has called the address of the check recently, which the page of the service shows. */
 export const push: CheckKind = {
   type: 'push',
+  description:
+    'Passes if one of your scripts has recently requested the push URL of the service. The dashboard shows the push URL on the page of the service.',
   settings,
   read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
     ...{service: name, intervalMs: parseDuration(interval)._unsafeUnwrap()},

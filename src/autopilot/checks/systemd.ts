@@ -1,14 +1,16 @@
 import {shellWord} from '../../domain/text/shell-words.js'
+import {described} from '../../domain/described.js'
 import {sshHost, text} from '../settings/fields.js'
 import {command} from './command.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckWith, InsideCheck} from './kind.js'
 
-const settings = {unit: text, host: sshHost}
+const settings = {unit: described(text, 'Name of the systemd unit.'), host: sshHost}
 
 export const systemd: CheckKind = {
   ...command,
   type: 'systemd',
+  description: 'Passes if a systemd unit is active.',
   otherTypes: [],
   settings,
   read: ({host, unit}: CheckWith<typeof settings>, service) => ({

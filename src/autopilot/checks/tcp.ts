@@ -1,13 +1,17 @@
-import * as z from 'zod/mini'
-import {hostName} from '../settings/fields.js'
+import {described} from '../../domain/described.js'
+import {hostName, port} from '../settings/fields.js'
 import type {CheckKind, CheckWith} from './kind.js'
 import {lookupOf, words} from './socket.js'
 
-const settings = {host: hostName, port: z.int().check(z.minimum(1), z.maximum(65_535))}
+const settings = {
+  host: described(hostName, 'Host name or IP address to connect to.'),
+  port: described(port, 'TCP port to connect to.'),
+}
 type TcpCheck = CheckWith<typeof settings>
 
 export const tcp: CheckKind = {
   type: 'tcp',
+  description: 'Passes if a TCP port accepts connections.',
   settings,
   hostOf: ({host}: TcpCheck) => host,
   targetOf: ({host, port}: TcpCheck) => `${host}:${port}`,

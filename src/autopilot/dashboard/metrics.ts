@@ -14,6 +14,47 @@ const OUTCOMES = ['ok', 'failed', 'open'] as const
 /** Default metrics that are omitted, because they are gauges with names of counters (`_total`). */
 const MISNAMED = ['handles', 'requests', 'resources'].map((what) => `nodejs_active_${what}_total`)
 
+/** The metrics of the autopilot, without the prefix `homelab_`. `docs/reference/metrics.md` is generated from this list. */
+export const GAUGES = [
+  {
+    name: 'service_up',
+    labelNames: ['service'],
+    help: '1 if the latest health check of the service passed and is recent, otherwise 0.',
+  },
+  {
+    name: 'service_uptime_ratio',
+    labelNames: ['service'],
+    help: 'Fraction of health checks that passed in the last 30 days, from 0 to 1.',
+  },
+  {name: 'service_response_seconds', labelNames: ['service'], help: 'Duration of the latest successful health check.'},
+  {
+    name: 'backup_ok',
+    labelNames: ['service'],
+    help: '1 if the destination currently holds a recent, verified backup of the service, otherwise 0.',
+  },
+  {
+    name: 'copy_ok',
+    labelNames: ['service', 'place'],
+    help: '1 if the destination currently holds a recent, verified copy of the backup, otherwise 0.',
+  },
+  {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
+  {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
+  {name: 'runs', labelNames: ['outcome'], help: 'Number of recorded runs by outcome: ok, failed or open.'},
+  {
+    name: 'notifications_waiting',
+    labelNames: ['channel'],
+    help: 'Number of notifications that are waiting to be sent.',
+  },
+  {name: 'storage_size_bytes', labelNames: ['storage', 'node'], help: 'Total size of the Proxmox storage.'},
+  {name: 'storage_used_bytes', labelNames: ['storage', 'node'], help: 'Used space on the Proxmox storage.'},
+  {
+    name: 'storage_full_in_seconds',
+    labelNames: ['storage', 'node'],
+    help: 'Estimated time until the Proxmox storage is full at its usual growth rate.',
+  },
+] as const
+
+type GaugeName = (typeof GAUGES)[number]['name']
 type Labels = Readonly<Record<string, string>>
 type Sample = readonly [Labels, number | undefined]
 
@@ -37,18 +78,18 @@ export class Metrics {
   async text(): Promise<string> {
     // Uses a new registry for each request, so that services that were removed have no values.
     const registry = new Registry()
-    for (const [name, help, samples] of await this.gauges()) {
-      const known = samples.flatMap(([labels, value]) => (value === undefined ? [] : [{labels, value}]))
-      const labelNames = Object.keys(known[0]?.labels ?? {})
-      if (labelNames.length === 0) continue
-      const gauge = new Gauge({name: `homelab_${name}`, help, labelNames, registers: [registry]})
+    const samples = await this.samples()
+    for (const {help, labelNames, name} of GAUGES) {
+      const known = samples[name].flatMap(([labels, value]) => (value === undefined ? [] : [{labels, value}]))
+      if (known.length === 0) continue
+      const gauge = new Gauge<string>({name: `homelab_${name}`, help, labelNames, registers: [registry]})
       for (const {labels, value} of known) gauge.set(labels, value)
     }
 
     return Registry.merge([registry, this.#process]).metrics()
   }
 
-  private async gauges(): Promise<readonly (readonly [name: string, help: string, samples: readonly Sample[]])[]> {
+  private async samples(): Promise<Readonly<Record<GaugeName, readonly Sample[]>>> {
     const services = this.facts.services().map((row) => ({...row, labels: {service: row.name}}))
     const storages = ((await this.cluster.latest(PATIENCE_MS)).facts?.storages ?? []).map((one) => ({
       ...one,
@@ -56,68 +97,34 @@ export class Metrics {
     }))
     const runs = runHistory(this.autopilot.state, ALL)
     const waiting = this.autopilot.part(Outbox).waiting()
-    return [
-      [
-        'service_up',
-        '1 if the last check of the service succeeded and is recent, else 0.',
-        services.map(({health, labels}) => [labels, health === undefined ? undefined : Number(health === 'up')]),
-      ],
-      [
-        'service_uptime_ratio',
-        'Share of successful checks in the last 30 days.',
-        services.map(({labels, uptime}) => [labels, uptime]),
-      ],
-      [
-        'service_response_seconds',
-        'Duration of the last successful check.',
-        services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
-      ],
-      [
-        'backup_ok',
-        '1 if a recent, verified backup was just seen in its place, else 0.',
-        services.map(({backup, labels}) => [
-          labels,
-          backup === 'off' ? undefined : Number(backup === 'ok' || backup === 'gone'),
-        ]),
-      ],
-      [
-        'copy_ok',
-        '1 if a recent, verified copy was just seen in this place, else 0.',
-        services.flatMap(({copies = [], labels}) =>
-          copies.map(({place, state}): Sample => [{...labels, place}, Number(state === 'ok')]),
-        ),
-      ],
-      [
-        'backup_timestamp_seconds',
-        'When the last verified backup was made.',
-        services.map(({backupTime, labels}) => [labels, scaled(backupTime && Date.parse(backupTime), 1 / 1000)]),
-      ],
-      [
-        'backup_size_bytes',
-        'Size of the last verified backup.',
-        services.map(({labels, sizeBytes}) => [labels, sizeBytes]),
-      ],
-      [
-        'runs',
-        'Recorded runs by outcome.',
-        OUTCOMES.map((outcome) => [{outcome}, runs.filter((run) => run.outcome === outcome).length]),
-      ],
-      [
-        'notifications_waiting',
-        'Messages that are not sent yet.',
-        this.autopilot.settings.channels.map(({name}) => [
-          {channel: name},
-          waiting.filter(({channel}) => channel === name).length,
-        ]),
-      ],
-      ['storage_size_bytes', 'Size of the storage.', storages.map(({labels, totalBytes}) => [labels, totalBytes])],
-      ['storage_used_bytes', 'Used space of the storage.', storages.map(({labels, usedBytes}) => [labels, usedBytes])],
-      [
-        'storage_full_in_seconds',
-        'Time until the storage is full if it grows as usual.',
-        storages.map(({daysLeft, labels}) => [labels, scaled(daysLeft, DAY_SECONDS)]),
-      ],
-    ]
+    return {
+      service_up: services.map(({health, labels}) => [
+        labels,
+        health === undefined ? undefined : Number(health === 'up'),
+      ]),
+      service_uptime_ratio: services.map(({labels, uptime}) => [labels, uptime]),
+      service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
+      backup_ok: services.map(({backup, labels}) => [
+        labels,
+        backup === 'off' ? undefined : Number(backup === 'ok' || backup === 'gone'),
+      ]),
+      copy_ok: services.flatMap(({copies = [], labels}) =>
+        copies.map(({place, state}): Sample => [{...labels, place}, Number(state === 'ok')]),
+      ),
+      backup_timestamp_seconds: services.map(({backupTime, labels}) => [
+        labels,
+        scaled(backupTime && Date.parse(backupTime), 1 / 1000),
+      ]),
+      backup_size_bytes: services.map(({labels, sizeBytes}) => [labels, sizeBytes]),
+      runs: OUTCOMES.map((outcome) => [{outcome}, runs.filter((run) => run.outcome === outcome).length]),
+      notifications_waiting: this.autopilot.settings.channels.map(({name}) => [
+        {channel: name},
+        waiting.filter(({channel}) => channel === name).length,
+      ]),
+      storage_size_bytes: storages.map(({labels, totalBytes}) => [labels, totalBytes]),
+      storage_used_bytes: storages.map(({labels, usedBytes}) => [labels, usedBytes]),
+      storage_full_in_seconds: storages.map(({daysLeft, labels}) => [labels, scaled(daysLeft, DAY_SECONDS)]),
+    }
   }
 }
 

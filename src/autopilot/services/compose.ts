@@ -1,9 +1,9 @@
 import {posix} from 'node:path'
 import {err} from 'neverthrow'
-import * as z from 'zod/mini'
 import {projectPaths} from '../programs/compose-files.js'
 import {readProject} from '../programs/compose.js'
-import {described, path} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {path} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
@@ -17,9 +17,11 @@ const {backup_paths: _, ...settings} = fileSettings
 /** A Compose project. */
 export const compose: ServiceKind = {
   type: 'docker',
+  description:
+    'A Docker Compose project. The backup contains the project folder, the volumes and the bind mounts. The built-in check tests that all containers are running and none is unhealthy.',
   settings: {
     ...settings,
-    compose: z.optional(described(path, 'For type docker: folder or file of the Compose project.')),
+    compose: optional(path, 'Folder or Compose file of the project. Required for the service type `docker`.'),
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
   // tar would restore files to another place if their paths contained `..`.

@@ -4,7 +4,8 @@ import {defined} from '../../domain/defined.js'
 import {PowerService} from '../../services/guest/power.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {guestAccess} from '../programs/guest-programs.js'
-import {described, text} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {text} from '../settings/fields.js'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
 import {GuestUpdates} from '../updates/guests.js'
 import type {ServiceKind} from './kind.js'
@@ -14,10 +15,18 @@ const POWER_MS = 600_000
 /** A virtual machine of Proxmox VE. */
 export const vm: ServiceKind = {
   type: 'vm',
+  description:
+    'A Proxmox VE virtual machine. Proxmox VE creates the backup with vzdump. The built-in check tests that the VM is running.',
   settings: {
-    vmid: z.optional(described(z.int().check(z.minimum(100)), 'By default the guest is found by its name.')),
-    storage: z.optional(described(text, 'Proxmox storage for this guest, instead of that of backup.')),
-    node: z.optional(described(text, 'Only a hint: the guest is found wherever it is.')),
+    vmid: optional(
+      z.int().check(z.minimum(100)),
+      'VMID of the guest. Default: the guest that has the same name as the service.',
+    ),
+    storage: optional(
+      text,
+      'Proxmox storage for the backups of this guest. Default: the storage that the `backup` section selects.',
+    ),
+    node: optional(text, 'Has no effect. The autopilot finds the guest on any node.'),
   },
   withoutFiles: 'add a second service of type generic',
   read: ({storage, vmid}: Pick<ServiceSettings, 'storage' | 'vmid'>) => defined({storage, vmid}),
@@ -40,4 +49,9 @@ export const vm: ServiceKind = {
 }
 
 /** A container of Proxmox VE. */
-export const lxc: ServiceKind = {...vm, type: 'lxc'}
+export const lxc: ServiceKind = {
+  ...vm,
+  type: 'lxc',
+  description:
+    'A Proxmox VE container. Proxmox VE creates the backup with vzdump. The built-in check tests that the container is running.',
+}

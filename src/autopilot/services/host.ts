@@ -14,6 +14,8 @@ const OTHER_PATHS = ['/etc']
 /** The configuration of a computer. */
 export const host: ServiceKind = {
   type: 'host',
+  description:
+    'The system configuration of a host. Without `backup_paths`, the backup contains `/etc`. On a Proxmox VE node, the backup instead contains `/etc/pve`, the cluster database, the network configuration and the host names.',
   settings: fileSettings,
   files: {
     paths: pathsOf,

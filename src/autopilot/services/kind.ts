@@ -70,6 +70,8 @@ export interface ServiceFiles {
 export interface ServiceKind {
   /** The `type` of the service in the autopilot file. */
   readonly type: string
+  /** Explains the type in editors and in the reference. */
+  readonly description: string
   /** Settings in the autopilot file, besides those that all services have. */
   readonly settings: Readonly<Record<string, z.ZodMiniType>>
   /** What to do instead of using settings for files that this kind does not have. */

@@ -3,7 +3,8 @@ import * as z from 'zod/mini'
 import {fail, type Failure} from '../../domain/failure.js'
 import {CHECK_OFF, DEFINE, DOMAIN_POWER, domainPaths, FREEZE, runVirsh, THAW} from '../programs/libvirt.js'
 import type {Programs} from '../programs/program.js'
-import {described} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {path} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {DomainSnapshots} from '../updates/domains.js'
 import {hostUpdater} from '../updates/hosts.js'
@@ -14,19 +15,25 @@ interface DomainService extends ServiceSettings {
   readonly domain: string
 }
 
-const {backup_paths, host, post, pre} = fileSettings
+const {host, post, pre} = fileSettings
 
 /** A virtual machine of libvirt. */
 export const libvirt: ServiceKind = {
   type: 'libvirt',
+  description:
+    'A libvirt virtual machine. The backup contains the domain definition, the disks and the UEFI variables. The built-in check tests that the VM is running.',
   settings: {
-    ...{backup_paths, host, post, pre},
-    domain: z.optional(
-      described(
-        z.string().check(z.regex(/^[^\s/-][^\s/]*$/)),
-        'For type libvirt: what virsh calls the virtual machine; by default the name of the service.',
-      ),
+    domain: optional(
+      z.string().check(z.regex(/^[^\s/-][^\s/]*$/)),
+      'Name of the libvirt domain, as `virsh list` shows it. Default: the name of the service.',
     ),
+    backup_paths: optional(
+      z.array(path),
+      'Additional folders into which an in-place restore may write disks. Needed to restore a deleted VM whose disks were outside `/var/lib/libvirt`.',
+    ),
+    host,
+    post,
+    pre,
   },
   withoutFiles: 'add a second service of type generic',
   read: ({domain, name}) => ({domain: String(domain ?? name)}),

@@ -2,23 +2,34 @@ import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
-import {described, path, sshAddress, text} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {path, sshAddress, text} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Fields, Missing, ServiceFiles} from './kind.js'
 
 /** Settings of services whose files are on a host. */
 export const fileSettings = {
-  host: z.optional(described(sshAddress, 'Where the files are, for SSH: root@pve1; by default this computer.')),
-  pre: z.optional(described(text, 'Shell command before the files are read, e.g. to dump a database.')),
-  post: z.optional(described(text, 'Shell command afterwards, also if the backup fails.')),
-  backup_paths: z.optional(z.array(path)),
-  sqlite: z.optional(
-    described(
-      z.string().check(z.regex(/^[\w.-]+$/)),
-      'Name of an SQLite database among the files, e.g. db.sqlite3, so that it can be copied in use.',
-    ),
+  host: optional(
+    sshAddress,
+    'Host on which the service runs, such as `root@pve1`. SSH must work without a password. Default: this machine.',
   ),
-  exclude: z.optional(described(z.array(text), 'Patterns of files to leave out, e.g. *.tmp.')),
+  pre: optional(
+    text,
+    'Shell command to run before the backup, for example to dump a database. If the command fails, no backup is stored.',
+  ),
+  post: optional(text, 'Shell command to run after the backup, even if the backup failed.'),
+  backup_paths: optional(
+    z.array(path),
+    'Folders and files to back up. Required for the service types `generic` and `systemd` unless `backup` is `false`.',
+  ),
+  sqlite: optional(
+    z.string().check(z.regex(/^[\w.-]+$/)),
+    'File name of an SQLite database among the backed-up files, such as `db.sqlite3`. The autopilot uses `sqlite3` to copy the database safely while it is in use.',
+  ),
+  exclude: optional(
+    z.array(text),
+    'Files to exclude from the backup, as name patterns such as `*.tmp` or as absolute paths.',
+  ),
 }
 
 /** Returns a problem if a service has no `backup_paths` although it is backed up. */

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
-import * as z from 'zod/mini'
 import {fail, type Failure} from '../../domain/failure.js'
 import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
-import {described, pluginKeys, pluginName} from '../settings/fields.js'
+import {optional} from '../../domain/described.js'
+import {pluginKeys, pluginName} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
@@ -18,9 +18,16 @@ const {exclude, post, pre} = fileSettings
 /** Something that only a plugin can read and restore. */
 export const plugin: ServiceKind = {
   type: 'plugin',
+  description: 'A service that your own plugin backs up and restores.',
   settings: {
-    ...{exclude, post, pre, ...pluginKeys},
-    plugin: z.optional(described(pluginName, 'For type plugin: name of a program in plugins.d.')),
+    plugin: optional(
+      pluginName,
+      'File name of a plugin in the `plugins.d` folder. Required for the service type `plugin`.',
+    ),
+    ...pluginKeys,
+    exclude,
+    post,
+    pre,
   },
   withoutFiles: 'put it into options, for the plugin',
   power: (action, service: PluginService, {programs}) => run(service, {action}, programs),

@@ -1,5 +1,5 @@
 /** Settings for common programs, which can be used as `type` of a service. */
-const PRESETS: ReadonlyMap<unknown, Readonly<Record<string, unknown>>> = new Map([
+export const PRESETS: ReadonlyMap<unknown, Readonly<Record<string, unknown>>> = new Map([
   // The Debian package stores certificates in the home folder of the user `caddy`.
   ['caddy', {type: 'systemd', unit: 'caddy', backup_paths: ['/etc/caddy', '/var/lib/caddy']}],
   // Installations without Docker use the same paths as the container.

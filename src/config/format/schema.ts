@@ -3,6 +3,7 @@ import * as z from 'zod/mini'
 import {parseSize} from '../../domain/text/size.js'
 import {OS_TYPES} from '../../domain/create/vm-hardware.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {described, optional, titled} from '../../domain/described.js'
 
 /**
  * The schema of a configuration file. Rules that involve several keys are in `cross-checks.ts`, so that a wrong type in one place
@@ -11,94 +12,149 @@ import {parseVmidSpan} from '../../domain/guest/vmid.js'
 
 const text = z.string().check(z.minLength(1))
 const words = z.union([text, z.array(text).check(z.minLength(1))])
-const size = z.string().check(z.refine((value) => parseSize(value).isOk(), {message: 'size'}))
+const size = titled('size', z.string().check(z.refine((value) => parseSize(value).isOk(), {message: 'size'})))
 const count = z.int().check(z.minimum(1))
 
 /** A host or user for OpenSSH; one that begins with a dash would be an option. */
 const sshName = z.string().check(z.regex(/^[^\s-][^\s]*$/, {message: 'sshName'}))
 const ssh = {
-  user: z.optional(sshName),
-  port: z.optional(z.int().check(z.minimum(1), z.maximum(65_535))),
-  identityFile: z.optional(text),
-  hosts: z.optional(z.record(z.string(), sshName)),
+  user: optional(sshName, 'User for SSH connections to the nodes. Users other than root need sudo.', 'root'),
+  port: optional(
+    z.int().check(z.minimum(1), z.maximum(65_535)),
+    'SSH port of the nodes. Default: the port in your OpenSSH configuration.',
+  ),
+  identityFile: optional(
+    text,
+    'Private key file for SSH connections to the nodes. Default: the keys in your OpenSSH configuration.',
+  ),
+  hosts: optional(z.record(z.string(), sshName), 'SSH host name or IP address of individual nodes, by node name.'),
 }
 
 const creation = {
-  cores: z.optional(count),
-  /** A number is MiB, as in Proxmox VE; a text names its unit. */
-  memory: z.optional(z.union([count, size])),
-  /** A number is GiB, as in Proxmox VE; a text names its unit. */
-  diskSize: z.optional(z.union([count, size])),
-  bridge: z.optional(text),
-  storage: z.optional(text),
-  pool: z.optional(text),
-  tags: z.optional(z.array(text)),
-  /** Range from which VMIDs are chosen, e.g. `8000-8099`. */
-  vmids: z.optional(z.string().check(z.refine((value) => parseVmidSpan(value).isOk(), {message: 'vmids'}))),
+  cores: optional(
+    count,
+    'Number of CPU cores of a new guest. Default: the value of the cloned template, otherwise 2 for a VM and unlimited for a container.',
+  ),
+  memory: optional(
+    z.union([count, size]),
+    'Memory of a new guest. A number without a unit means MiB. Default: the value of the cloned template, otherwise 2GiB for a Linux VM and 512MiB for a container.',
+  ),
+  diskSize: optional(
+    z.union([count, size]),
+    'Size of the boot disk of a new guest. A number without a unit means GiB. Default: the size of the cloned template or the image, otherwise 32GiB for a Linux VM and 8GiB for a container.',
+  ),
+  bridge: optional(text, 'Network bridge of a new guest. Default: the bridge of the template, or `vmbr0`.'),
+  storage: optional(
+    text,
+    'Proxmox storage for the disks of a new guest. Default: the storage of the template, or the only storage that accepts disks.',
+  ),
+  pool: optional(text, 'Resource pool to which a new guest is added.'),
+  tags: optional(z.array(text), 'Tags of a new guest.'),
+  vmids: optional(
+    z.string().check(z.refine((value) => parseVmidSpan(value).isOk(), {message: 'vmids'})),
+    'Range of VMIDs for new guests, such as `8000-8099`. Default: any free VMID.',
+  ),
 }
 
-const nodes = z.optional(z.record(z.string(), z.strictObject(creation)))
+const defaults = z.strictObject(creation)
+const nodes = z.record(z.string(), defaults)
 
 const placement = {
-  /** Highest share of a node's memory to promise to guests, in percent; more than 100 overcommits. */
-  memoryCeiling: z.optional(z.int().check(z.minimum(1), z.maximum(1000))),
+  memoryCeiling: optional(
+    z.int().check(z.minimum(1), z.maximum(1000)),
+    'Maximum percentage of the memory of a node that homelab assigns to guests. Values above 100 allow overcommitting.',
+    90,
+  ),
 }
 
-const context = z.strictObject({
-  endpoints: z.union([text, z.array(text).check(z.minLength(1))]),
-  fingerprint: z.optional(text),
-  caFile: z.optional(text),
-  token: z.optional(
-    z.strictObject({
-      id: text,
-      secret: z.optional(text),
-      secretFile: z.optional(text),
-      secretEnv: z.optional(text),
-      secretCommand: z.optional(words),
-    }),
+const token = z.strictObject({
+  id: described(text, 'ID of the API token, in the form `user@realm!name`.'),
+  secret: optional(
+    text,
+    'Secret of the API token in plain text. Set exactly one of `secret`, `secretFile`, `secretEnv` and `secretCommand`.',
   ),
-  user: z.optional(text),
-  password: z.optional(text),
-  passwordFile: z.optional(text),
-  passwordEnv: z.optional(text),
-  passwordCommand: z.optional(words),
-  defaults: z.optional(z.strictObject(creation)),
-  nodes,
-  placement: z.optional(z.strictObject(placement)),
-  ssh: z.optional(z.strictObject(ssh)),
+  secretFile: optional(text, 'File that contains the token secret.'),
+  secretEnv: optional(text, 'Environment variable that contains the token secret.'),
+  secretCommand: optional(words, 'Command that prints the token secret, such as `pass show proxmox`.'),
+})
+
+const context = z.strictObject({
+  endpoints: described(
+    words,
+    'API URLs of the cluster nodes, such as `https://pve1.lan:8006`. homelab tries the URLs in order.',
+  ),
+  fingerprint: optional(
+    text,
+    'SHA-256 fingerprint of the TLS certificate to trust. Without `fingerprint` or `caFile`, homelab trusts the certificate authorities of the system.',
+  ),
+  caFile: optional(
+    text,
+    'PEM file with the certificate authority of the cluster. Cannot be combined with `fingerprint`.',
+  ),
+  token: optional(token, 'API token to log in with. Cannot be combined with `user`.'),
+  user: optional(
+    text,
+    'User to log in with, including the realm, such as `root@pam`. homelab prompts for the password unless you set one of the password keys.',
+  ),
+  password: optional(text, 'Password of `user` in plain text.'),
+  passwordFile: optional(text, 'File that contains the password of `user`.'),
+  passwordEnv: optional(text, 'Environment variable that contains the password of `user`.'),
+  passwordCommand: optional(words, 'Command that prints the password of `user`.'),
+  defaults: optional(defaults, 'Default settings for new guests in this cluster. Overrides the top-level `defaults`.'),
+  nodes: optional(nodes, 'Default settings for new guests on individual nodes of this cluster, by node name.'),
+  placement: optional(z.strictObject(placement), 'Limits that apply when homelab chooses a node for a guest.'),
+  ssh: optional(z.strictObject(ssh), 'SSH settings for the commands that connect to a node.'),
 })
 
 /** An image for `template build`; exactly one of the checksums, see `cross-checks.ts`. */
 const image = {
-  url: text,
-  checksumUrl: z.optional(text),
-  checksum: z.optional(text),
-  title: z.optional(text),
-  user: z.optional(text),
-  osType: z.optional(z.enum(OS_TYPES)),
-  cpu: z.optional(text),
-  firmware: z.optional(z.enum(['bios', 'uefi'])),
+  url: described(text, 'Download URL of a `.qcow2`, `.img`, `.raw` or `.vmdk` disk image.'),
+  checksumUrl: optional(
+    text,
+    'URL of a checksum file that lists the image. Set exactly one of `checksumUrl` and `checksum`.',
+  ),
+  checksum: optional(text, 'Checksum of the image, in the form `sha256:DIGEST`.'),
+  title: optional(text, 'Display name of the image. Default: the name of the image.'),
+  user: optional(text, 'Name of the default user that cloud-init creates in the image.'),
+  osType: optional(z.enum(OS_TYPES), 'Proxmox guest OS type. `l26` means Linux.', 'l26'),
+  cpu: optional(text, 'CPU type of the template, for images that do not run on the default CPU type.'),
+  firmware: optional(
+    z.enum(['bios', 'uefi']),
+    'Firmware that the image boots with. Default: the usual firmware for `osType`.',
+  ),
 }
 
-export const configurationSchema = z.strictObject({
-  currentContext: z.optional(text),
-  defaults: z.optional(z.strictObject(creation)),
-  nodes,
-  contexts: z.optional(z.record(z.string(), context)),
-  machineClasses: z.optional(
-    z.record(
-      z.string(),
-      z.strictObject({
-        ...creation,
-        template: z.optional(text),
-        image: z.optional(text),
-        node: z.optional(text),
-        count: z.optional(count),
-        spread: z.optional(z.boolean()),
-      }),
-    ),
+const machineClass = z.strictObject({
+  ...creation,
+  template: optional(text, 'Template from which guests of this class are created.'),
+  image: optional(text, 'Volume or URL of a disk image to use instead of a template.'),
+  node: optional(text, 'Node on which guests of this class are created. Default: the node that fits best.'),
+  count: optional(count, 'Number of guests to create. Default: 1.'),
+  spread: optional(
+    z.boolean(),
+    'Place guests whose names differ only by a number, such as `web-1` and `web-2`, on different nodes. Default: `false`.',
   ),
-  images: z.optional(z.record(z.string(), z.strictObject(image))),
+})
+
+export const configurationSchema = z.strictObject({
+  currentContext: optional(
+    text,
+    'Name of the context that commands use unless you pass `--context`. Default: the only context, if there is exactly one.',
+  ),
+  defaults: optional(defaults, 'Default settings for new guests in all contexts.'),
+  nodes: optional(nodes, 'Default settings for new guests on individual nodes, by node name. Overrides `defaults`.'),
+  contexts: optional(
+    z.record(z.string(), context),
+    'Clusters and their logins, by context name. `homelab auth login` adds a context.',
+  ),
+  machineClasses: optional(
+    z.record(z.string(), machineClass),
+    'Presets for new guests, by class name. Select a preset with `--class`. A class overrides `defaults` and `nodes`.',
+  ),
+  images: optional(
+    z.record(z.string(), z.strictObject(image)),
+    'Your own cloud images for `homelab proxmox template build`, by image name.',
+  ),
 })
 
 export type RawConfiguration = z.infer<typeof configurationSchema>

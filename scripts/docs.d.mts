@@ -1,0 +1,2 @@
+/** Returns the text of every generated file, by its path below docs/. Needs a current build. */
+export function generatedDocs(): Promise<Record<string, string>>

@@ -1,0 +1,35 @@
+/** The reference and the JSON Schema of config.yaml. */
+import {createRequire} from 'node:module'
+
+import {keySections} from './keys.mjs'
+import {codeBlock} from './markdown.mjs'
+
+const require = createRequire(import.meta.url)
+// The descriptions are registered in the CommonJS copy of zod, which the sources load.
+const z = require('zod/mini')
+const {configurationSchema} = require('../../src/config/format/schema.ts')
+
+const EXAMPLE = `currentContext: lab
+contexts:
+  lab:
+    endpoints: [https://pve1.lan:8006, https://pve2.lan:8006]
+    token: {id: ops@pve!laptop, secretCommand: pass show proxmox}
+    defaults: {storage: local-lvm, bridge: vmbr0}
+machineClasses:
+  worker: {template: ubuntu-22.04, cores: 4, memory: 8GiB}`
+
+export function configurationJsonSchema() {
+  return z.toJSONSchema(configurationSchema, {io: 'input', target: 'draft-7'})
+}
+
+export function configurationPage() {
+  return [
+    '# Client configuration',
+    'The file `config.yaml` stores your clusters, your logins and the defaults for new guests. Run `homelab config path` to find the file.',
+    codeBlock('yaml', EXAMPLE),
+    'A project file named `.homelab.yaml` or `homelab.yaml` accepts the same keys. homelab ignores the contexts and images in a project file until you run `homelab config trust`.',
+    'Flags override [environment variables](environment.md), environment variables override the project file, and the project file overrides `config.yaml`.',
+    'Relative file paths start at the folder of the config file. In the headings below, `<name>` stands for a name that you choose. Editors can validate the file with [config.schema.json](../config.schema.json).',
+    ...keySections(configurationJsonSchema(), 'Top-level keys'),
+  ]
+}

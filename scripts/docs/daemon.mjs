@@ -1,0 +1,166 @@
+/** The reference of the HTTP API and the metrics of `homelab autopilot serve`. A test compares the routes with those of the server. */
+import {createRequire} from 'node:module'
+
+import {anchor, code, codeBlock, table} from './markdown.mjs'
+
+const require = createRequire(import.meta.url)
+const {ASKED} = require('../../src/autopilot/daemon/kinds.ts')
+const {GAUGES} = require('../../src/autopilot/dashboard/metrics.ts')
+
+const fields = (rows) =>
+  table(
+    ['Field', 'Description'],
+    rows.map(([name, text]) => [code(name), text]),
+  )
+const kindsOfRuns = (isWanted) => Object.keys(ASKED).filter(isWanted).map(code)
+
+const ROUTES = [
+  {
+    route: 'GET /api/v1/services',
+    summary: 'Lists all services, starting with the services that need attention.',
+    details: [
+      'Each service has the fields of `homelab autopilot status --json`. The table lists the most important fields.',
+      fields([
+        ['name', 'Name of the service.'],
+        ['state', 'Overall state: `ok`, `problem` or `unknown`.'],
+        [
+          'backup',
+          'State of the backups: `ok`, `stale`, `missing`, `damaged`, `unverified`, `unknown`, `off` (backups are disabled) or `gone` (the guest was deleted).',
+        ],
+        ['backupTime', 'Time of the latest verified backup.'],
+        ['copies', 'State of the latest copy at each additional destination.'],
+        ['health', 'Result of the latest health check.'],
+        ['problem', 'Description of the current problem, if there is one.'],
+        ['run', 'ID of the run that is working on the service, if there is one.'],
+      ]),
+    ],
+  },
+  {
+    route: 'GET /api/v1/services/:name',
+    summary: 'Returns one service with its backups, recent runs and health check history.',
+    details: [
+      'The response adds the fields `backups`, `runs` and `history` to the fields of the service list. A service with a `push` check also has the field `pushUrl`.',
+      'The history covers 48 hours. Add `?range=90d` to get 90 days.',
+    ],
+  },
+  {
+    route: 'GET /api/v1/runs',
+    summary: 'Lists the 50 most recent runs.',
+    details: [
+      fields([
+        ['run', 'ID of the run.'],
+        ['kind', 'Kind of run, such as `backup` or `update`.'],
+        ['startedAt', 'Start time of the run.'],
+        ['outcome', '`ok`, `failed`, or `open` if the run has unfinished steps.'],
+        ['ok', 'Number of steps that succeeded.'],
+        ['failed', 'Number of steps that failed.'],
+        ['open', 'Number of steps that are unfinished or have an unknown result.'],
+      ]),
+    ],
+  },
+  {
+    route: 'GET /api/v1/runs/:run',
+    summary: 'Returns one run with the result for each service.',
+    details: [
+      'The response adds two fields to the fields of the run list. `steps` contains the result for each service. `active` is `true` while a process is working on the run.',
+    ],
+  },
+  {
+    route: 'POST /api/v1/runs',
+    summary: 'Starts a run in the background.',
+    details: [
+      codeBlock('json', '{"kind": "backup", "services": ["db"]}'),
+      fields([
+        ['kind', `Required. One of ${kindsOfRuns(() => true).join(', ')}.`],
+        [
+          'services',
+          `Names of the services. The list must not be empty. For ${kindsOfRuns((kind) => ASKED[kind]).join(' and ')}, omit the field to select all services.`,
+        ],
+      ]),
+      'The daemon responds with status 202 and `{"run": "ID"}`. Poll `GET /api/v1/runs/ID` for the result. A daemon that was started with `--read-only` responds with status 403.',
+    ],
+  },
+  {
+    route: 'GET /api/v1/estimate',
+    summary: 'Estimates how much storage the backups need.',
+    details: ['The daemon responds with status 202 and `{"measuring": true}` until the first estimate is ready.'],
+  },
+  {
+    route: 'GET /api/v1/events',
+    summary: 'Streams changes of services and runs as server-sent events.',
+    details: [
+      'A `service` event contains an entry of the service list, and a `run` event contains an entry of the run list. The daemon sends an empty comment every 15 seconds to keep the connection open.',
+    ],
+  },
+  {
+    route: 'GET /metrics',
+    summary: 'Returns metrics in the Prometheus text format.',
+    details: ['See the [list of metrics](metrics.md).'],
+  },
+  {
+    route: 'GET, POST /push/:secret',
+    summary: 'Reports success to the `push` health check of a service.',
+    details: [
+      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard shows the push URL on the page of the service. The daemon responds with the text `ok`, or with status 404 if the secret is wrong.',
+    ],
+  },
+  {
+    route: 'GET, POST /push/:secret/fail',
+    summary: 'Reports a failure to the `push` health check of a service.',
+    details: [],
+  },
+]
+
+const STATUS_CODES = [
+  ['400', 'The request is invalid, or a safety check refused the run.'],
+  ['401', 'The token is missing or wrong.'],
+  ['403', 'The host name is not allowed, the request came from another website, or the daemon is read-only.'],
+  ['404', 'The service, run or route does not exist.'],
+  ['409', 'The request conflicts with another run.'],
+  ['413', 'The request body is larger than 64 KiB.'],
+  ['500', 'Any other error occurred.'],
+]
+
+export function httpApiPage() {
+  return [
+    '# HTTP API',
+    '`homelab autopilot serve` provides a JSON API next to the dashboard. The default address is `127.0.0.1:8417`.',
+    codeBlock(
+      'sh',
+      'TOKEN=$(cat ~/.local/share/homelab/autopilot/dashboard-token)\ncurl -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8417/api/v1/services',
+    ),
+    'Send the dashboard token in the `Authorization` header of each request. The token is stored in the file `autopilot/dashboard-token` in the state folder.',
+    'The daemon does not encrypt connections, so use a reverse proxy with TLS outside your own network. To reach the daemon by a host name, allow that name with `--host`.',
+    table(
+      ['Request', 'Description'],
+      ROUTES.map(({route, summary}) => [`[${code(route)}](${anchor(route)})`, summary]),
+    ),
+    ...ROUTES.flatMap(({details, route, summary}) => [`## ${code(route)}`, summary, ...details]),
+    '## Errors',
+    'Routes under `/api/` report errors in the same JSON format as the commands. The [exit code reference](exit-codes.md) lists the values of `error.code`.',
+    codeBlock('json', '{"error": {"code": "authentication", "message": "wrong token", "hint": "…", "exitCode": 4}}'),
+    table(['Status', 'Meaning'], STATUS_CODES),
+  ]
+}
+
+const SCRAPE_CONFIG = `scrape_configs:
+  - job_name: homelab
+    authorization: {credentials_file: /etc/prometheus/homelab-token}
+    static_configs: [{targets: ['127.0.0.1:8417']}]`
+
+export function metricsPage() {
+  const rows = GAUGES.map(({help, labelNames, name}) => [
+    code(`homelab_${name}`),
+    labelNames.map(code).join(', '),
+    help,
+  ])
+  return [
+    '# Metrics',
+    '`homelab autopilot serve` exposes Prometheus metrics at `/metrics`. Prometheus must send the dashboard token, like every client of the [HTTP API](http-api.md).',
+    codeBlock('yaml', SCRAPE_CONFIG),
+    'All metrics in the table are gauges. The daemon omits a sample when it has no value, such as the backup size of a service that was never backed up.',
+    table(['Metric', 'Labels', 'Description'], rows),
+    'The label `place` contains the name of the destination. The label `node` is empty for shared storage. The daemon also exposes the standard `process_*` and `nodejs_*` metrics.',
+    'To alert on missing, damaged or outdated backups, use the expressions `homelab_backup_ok == 0` and `homelab_copy_ok == 0`.',
+  ]
+}

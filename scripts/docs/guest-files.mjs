@@ -17,7 +17,20 @@ const DESCRIPTIONS = {
   name: 'Name of the guest.',
   options: 'Additional Proxmox VE configuration options, by their API names.',
   sshKeys: 'Public SSH keys to authorize. Write the keys themselves, not file names.',
-  template: 'Name or VMID of the template from which to create the guest.',
+  tags: 'Tags of the guest.',
+  template: 'Template from which to create the guest.',
+}
+
+/** Defaults that the help of a flag does not state. They apply to guests that are not cloned from a template. */
+const DEFAULTS = {
+  bridge: 'vmbr0',
+  count: '1',
+  firmware: 'uefi for Windows 11, otherwise bios',
+  numa: 'false',
+  onBoot: 'false',
+  protection: 'false',
+  sockets: '1',
+  swap: '512MiB',
 }
 
 const VM_EXAMPLE = `# vm: web.yaml
@@ -39,12 +52,11 @@ const CONTAINER_EXAMPLE = `# lxc: resolvers.yaml
   name: dns2`
 
 /** Converts the help of a flag to the description and default of its key. */
-function documentationOf({allowNo, description, type}) {
-  const [note = '', value] = / ?\[default: ([^\]]+)\]/.exec(description) ?? []
-  const text = description.replace(note, '').replace(/; repeatable| Repeatable\./, '')
-  if (value !== undefined) return {description: `${text} Default: ${value}.`}
-  const isOffByDefault = type === 'boolean' && !allowNo && !/default/i.test(text)
-  return {description: text, ...(isOffByDefault && {default: false})}
+function documentationOf(key, {allowNo, description, type}) {
+  const text = description.replace('; repeatable', '')
+  if (/default:|by default/i.test(text)) return {description: text}
+  if (key in DEFAULTS) return {description: `${text} Default: ${DEFAULTS[key]}.`}
+  return {description: text, ...(type === 'boolean' && !allowNo && {default: false})}
 }
 
 /** The parser accepts numbers where it expects strings, and the YAML 1.1 words for true and false. */
@@ -62,7 +74,10 @@ function allowLooseValues({jsonSchema: node}) {
 function addDescriptions(node, options) {
   const flags = new Map(Object.entries(options).map(([name, option]) => [keyOf(name, option), option.flag]))
   for (const [key, property] of Object.entries(node.properties ?? {})) {
-    Object.assign(property, key in DESCRIPTIONS ? {description: DESCRIPTIONS[key]} : documentationOf(flags.get(key)))
+    Object.assign(
+      property,
+      key in DESCRIPTIONS ? {description: DESCRIPTIONS[key]} : documentationOf(key, flags.get(key)),
+    )
     addDescriptions(property, cloudInitOptions)
   }
 }
@@ -89,7 +104,7 @@ export function guestFilesPage() {
     'A guest file describes one VM or container, or a list of them, in YAML or JSON. Pass the file to `homelab proxmox vm create -f` or `homelab proxmox lxc create -f`. See the [guide to guest files](../guides/guest-files.md) for an introduction.',
     [
       '- Flags override the keys of a guest file.',
-      '- An omitted key takes its value from the machine class or the `defaults` in [config.yaml](configuration.md). The defaults below apply after those.',
+      '- An omitted key takes its value from the machine class or the `defaults` in [config.yaml](configuration.md). The defaults below apply after those. A cloned guest keeps the hardware of its template.',
       '- A number without a unit means MiB for memory and GiB for disks.',
       '- Boolean keys accept `true`, `false`, `yes`, `no`, `on` and `off`.',
       '- Editors can validate guest files with [vm.schema.json](../vm.schema.json) and [lxc.schema.json](../lxc.schema.json).',

@@ -368,6 +368,6 @@ services:
   it('has a JSON Schema', () => {
     const schema = autopilotJsonSchema() as {properties: Record<string, unknown>}
     expect(Object.keys(schema.properties)).to.include.members(['global', 'backup', 'notifications', 'services'])
-    expect(JSON.stringify(schema)).to.contain('Proxmox storage for VMs and containers.')
+    expect(JSON.stringify(schema)).to.contain('Proxmox storage for backups of VMs and containers.')
   })
 })

@@ -89,13 +89,16 @@ const commaList = Flags.custom<string[]>({
 /** Flags of commands that print a list. */
 export const listFlags = {
   columns: commaList({
-    description: 'Columns to show: JSON field names, headings, or the start of either.',
+    description: 'Comma-separated columns to show. Use column headings or JSON field names, which can be abbreviated.',
     helpGroup: 'Table',
     helpValue: 'a,b',
   }),
   sort: Flags.string({description: 'Column to sort by.', helpGroup: 'Table', helpValue: 'KEY[:desc]'}),
-  'no-header': Flags.boolean({description: 'Omit the header line of table and csv.', helpGroup: 'Table'}),
-  wide: Flags.boolean({description: 'Show every column, even if lines get too long.', helpGroup: 'Table'}),
+  'no-header': Flags.boolean({description: 'Omit the header row from table and CSV output.', helpGroup: 'Table'}),
+  wide: Flags.boolean({
+    description: 'Show all columns, even if the table is wider than the terminal.',
+    helpGroup: 'Table',
+  }),
 }
 
 /** Flags of commands that start a task and wait for it. `timeout` and `poll-interval` are in milliseconds. */
@@ -103,17 +106,18 @@ export const waitFlags = {
   wait: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Wait until the task has finished; --no-wait prints its UPID.',
+    description: 'Wait for the task to finish. With --no-wait, print the task ID (UPID) and exit.',
     env: 'HOMELAB_WAIT',
     helpGroup: 'Waiting',
   }),
   timeout: durationFlag({
-    description: 'Stop waiting after this long (exit 124); the task keeps running. Default: 30m.',
+    description:
+      'Maximum time to wait. On timeout, the command exits with code 124 and the task keeps running. Default: 30m.',
     env: 'HOMELAB_TIMEOUT',
     helpGroup: 'Waiting',
   }),
   'poll-interval': durationFlag({
-    description: 'Polling interval. Default: 250 ms at first, up to 2 s.',
+    description: 'How often to check the task status. Default: every 250ms at first, slowing to every 2s.',
     env: 'HOMELAB_POLL_INTERVAL',
     helpGroup: 'Waiting',
   }),
@@ -128,13 +132,13 @@ export const confirmFlags = {
 }
 
 export const dryRunFlag = {
-  'dry-run': Flags.boolean({char: 'n', description: 'Check everything and print the plan, but change nothing.'}),
+  'dry-run': Flags.boolean({char: 'n', description: 'Show the planned changes without making them.'}),
 }
 
 /** Flag of commands that name a guest. */
 export const duplicateFlag = {
   'allow-duplicate': Flags.boolean({
-    description: 'Allow a name that another guest has, or that consists of digits only.',
+    description: 'Allow a guest name that is already in use or contains only digits.',
   }),
 }
 
@@ -142,14 +146,14 @@ export const duplicateFlag = {
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
     description:
-      'Keep an existing guest with this name: complete it if it is unfinished, start it with --start (exit 0).',
+      'Succeed if a guest with this name already exists. A partly created guest is completed, and --start still starts the guest.',
     exclusive: ['allow-duplicate', 'print-native'],
   }),
 }
 
 export const nativeFlag = {
   'print-native': Flags.boolean({
-    description: 'Print the equivalent qm or pct commands for a shell on the node, but change nothing.',
+    description: 'Print the equivalent qm or pct commands instead of making the change.',
   }),
 }
 
@@ -157,7 +161,7 @@ const selector = (helpGroup?: string) =>
   Flags.string({
     char: 'l',
     description:
-      'Filter by name, vmid, type, tag, pool, node, status or template: key=value, key!=value or key~regex. Commas mean AND, repeated flags OR.',
+      'Select guests by name, vmid, type, tag, pool, node, status or template. Use key=value, key!=value or key~regex. Separate conditions with commas for AND, or repeat the flag for OR.',
     ...(helpGroup !== undefined && {helpGroup}),
     helpValue: 'key=value',
     multiple: true,
@@ -175,23 +179,26 @@ export const selectorFlags = {
 
 /** Flag of commands that show guests. */
 export const ipsFlag = {
-  ips: Flags.boolean({description: 'Show IP addresses too (one request per running guest).'}),
+  ips: Flags.boolean({description: 'Also show IP addresses. Sends one extra request per running guest.'}),
 }
 
 export const parallelFlags = {
   parallel: countFlag({
     default: 4,
-    description: 'Number of changes at the same time.',
+    description: 'Number of operations to run in parallel.',
     env: 'HOMELAB_PARALLEL',
     helpGroup: 'Execution',
     max: 64,
   }),
-  'fail-fast': Flags.boolean({description: 'Start nothing more after the first failure.', helpGroup: 'Execution'}),
+  'fail-fast': Flags.boolean({
+    description: 'Do not start new operations after the first failure.',
+    helpGroup: 'Execution',
+  }),
 }
 
 export const warningsFlag = {
   'warnings-as-errors': Flags.boolean({
-    description: 'Fail if a task ends with warnings (exit 8).',
+    description: 'Exit with code 8 if a task finishes with warnings.',
     env: 'HOMELAB_WARNINGS_AS_ERRORS',
     helpGroup: 'Execution',
   }),

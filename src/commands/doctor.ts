@@ -18,8 +18,11 @@ const MOST = 4
 const TIMEOUT_MS = 8000
 
 export default class Doctor extends BaseCommand<DoctorReport> {
-  static override summary = 'Find problems of the cluster, and the commands that fix them.'
-  static override description = `Checks ${CHECK_NAMES.join(', ')}; changes nothing. The exit code is 10 if there are errors, or if something could not be checked.`
+  static override summary = 'Check the cluster for problems and suggest fixes.'
+  static override description = [
+    'Runs read-only checks and prints the commands that fix the problems found. Exits with code 10 if a check finds an error or cannot run.',
+    `Available checks: ${CHECK_NAMES.join(', ')}.`,
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --check backups,snapshots',
@@ -28,7 +31,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
   static override flags = {
     check: choicesFlag({choices: CHECK_NAMES, description: 'Run only these checks.'}),
     skip: choicesFlag({choices: CHECK_NAMES, description: 'Skip these checks.'}),
-    timeout: durationFlag({description: 'How long to wait for each answer. Default: 8s.'}),
+    timeout: durationFlag({description: 'Timeout for each API request. Default: 8s.'}),
   }
 
   override async run(): Promise<DoctorReport> {

@@ -22,13 +22,18 @@ import type {AutopilotCommand} from './command.js'
 
 /** Flags that choose a backup. */
 export const backupFlags = {
-  before: momentFlag({description: 'Use the newest backup from before this time, e.g. 2d or 2026-01-31.'}),
+  before: momentFlag({
+    description: 'Use the latest backup made before this time, e.g. 2d (two days ago) or 2026-01-31.',
+  }),
   backup: Flags.string({
-    description: 'Use this backup, e.g. one of a former VM; to list them: homelab autopilot backup list',
+    description: 'ID of the backup to use, as shown by `homelab autopilot backup list`.',
     exclusive: ['before'],
     helpValue: 'ID',
   }),
-  from: textFlag('Use a copy in this place; by default the backup itself, or a copy if there is none.', 'PLACE'),
+  from: textFlag(
+    'Use the copy at this destination. Default: the primary backup, or a copy if the primary backup is missing.',
+    'PLACE',
+  ),
 }
 
 interface Chosen {

@@ -39,15 +39,18 @@ import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 
 export const autopilotFlags = {
-  file: textFlag('Autopilot file; by default homelab-autopilot.yaml in the configuration folder.', 'FILE'),
+  file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),
 }
 
 export const serviceArgs = {
-  service: Args.string({description: 'Names of services; by default all that are backed up.', ignoreStdin: true}),
+  service: Args.string({
+    description: 'Service names. Default: all services that have backups enabled.',
+    ignoreStdin: true,
+  }),
 }
 
 export const runFlags = {
-  parallel: countFlag({default: 4, description: 'Number of services at the same time.', max: 64}),
+  parallel: countFlag({default: 4, description: 'Number of services to process in parallel.', max: 64}),
   'poll-interval': waitFlags['poll-interval'],
 }
 

@@ -24,16 +24,16 @@ export const serveFlags = {
     },
   })({
     default: '127.0.0.1:8417',
-    description: 'Address and port to listen on.',
+    description: 'Address and port for the dashboard to listen on.',
     env: 'HOMELAB_AUTOPILOT_LISTEN',
     helpValue: 'ADDRESS:PORT',
   }),
   host: Flags.string({
-    description: 'Name by which browsers reach it, if not by the address or localhost; repeatable.',
+    description: 'Allow access to the dashboard through this host name. Can be repeated.',
     helpValue: 'NAME',
     multiple: true,
   }),
-  'read-only': Flags.boolean({description: 'Only show: nothing can be started or changed in the dashboard.'}),
+  'read-only': Flags.boolean({description: 'Make the dashboard read-only.'}),
 }
 
 /** Checks create many objects, but keep few. Node.js would collect them so rarely that the daemon needed 60 MiB more. */

@@ -13,10 +13,10 @@ import {dryRunFlag, textFlag} from '../flags.js'
 const ONE = {exactlyOne: ['user', 'group', 'token']}
 
 export const grantFlags = {
-  role: Flags.string({description: 'Role, e.g. PVEAuditor.', helpValue: 'ROLE', required: true}),
-  user: Flags.string({description: 'User, e.g. ann@pve.', helpValue: 'USER', ...ONE}),
-  group: textFlag('Group of users.', 'GROUP'),
-  token: textFlag('API token, e.g. ann@pve!scripts.', 'TOKEN'),
+  role: Flags.string({description: 'Role name, e.g. PVEAuditor.', helpValue: 'ROLE', required: true}),
+  user: Flags.string({description: 'User ID, e.g. ann@pve.', helpValue: 'USER', ...ONE}),
+  group: textFlag('Group name.', 'GROUP'),
+  token: textFlag('API token ID, e.g. ann@pve!scripts.', 'TOKEN'),
 }
 
 /** The ACL path of an argument: the path itself, or that of a guest. */
@@ -33,7 +33,7 @@ export abstract class GrantCommand extends BaseCommand {
   static override baseFlags = BaseCommand.baseFlags
   static override args = {
     path: Args.string({
-      description: 'Where: a guest, or a path, e.g. /, /vms/100, /storage/local or /pool/lab.',
+      description: 'Guest or ACL path that the role applies to, e.g. web, /, /vms/100, /storage/local or /pool/lab.',
       required: true,
     }),
   }

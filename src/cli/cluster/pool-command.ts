@@ -10,10 +10,10 @@ export abstract class PoolMembersCommand extends BaseCommand {
   static override baseFlags = BaseCommand.baseFlags
   static override strict = false
   static override args = {
-    pool: Args.string({description: 'Pool.', required: true}),
+    pool: Args.string({description: 'Name of the pool.', required: true}),
     guest: Args.string({description: 'Names or VMIDs of guests.'}),
   }
-  static override flags = {storage: textsFlag('Storage; repeatable.', 'NAME'), ...dryRunFlag}
+  static override flags = {storage: textsFlag('Name of a storage. Can be repeated.', 'NAME'), ...dryRunFlag}
 
   protected abstract readonly isRemoval: boolean
 

@@ -16,30 +16,34 @@ import {textFlag} from '../flags.js'
 /** The login and the source of its secret; no flag takes the secret itself. */
 export const loginFlags = {
   'token-id': Flags.string({
-    description: 'API token to log in with.',
+    description: 'ID of the API token to log in with.',
     exclusive: ['user'],
     helpGroup: 'Login',
     helpValue: 'USER@REALM!NAME',
   }),
-  user: textFlag('User to log in with a password.', 'USER@REALM', 'Login'),
+  user: textFlag('User name for a password login.', 'USER@REALM', 'Login'),
   'secret-stdin': Flags.boolean({
     description: 'Read the token secret or password from stdin.',
     exclusive: ['secret-file', 'secret-env', 'secret-command'],
     helpGroup: 'Login',
   }),
   'secret-file': Flags.string({
-    description: 'File with the secret in its first line (mode 0600).',
+    description: 'Read the token secret or password from the first line of this file (mode 0600).',
     exclusive: ['secret-env', 'secret-command'],
     helpGroup: 'Login',
     helpValue: 'FILE',
   }),
   'secret-env': Flags.string({
-    description: 'Environment variable with the secret.',
+    description: 'Read the token secret or password from this environment variable.',
     exclusive: ['secret-command'],
     helpGroup: 'Login',
     helpValue: 'NAME',
   }),
-  'secret-command': textFlag('Command that prints the secret (runs without a shell).', 'COMMAND', 'Login'),
+  'secret-command': textFlag(
+    'Run this command to get the token secret or password. The command runs without a shell.',
+    'COMMAND',
+    'Login',
+  ),
 }
 
 export type LoginFlagValues = FlagValues<typeof loginFlags>

@@ -33,12 +33,16 @@ const flagsOf = ({owner}: EntryKind): Interfaces.FlagInput => (owner === undefin
 const article = (noun: string): string => (/^(?:[aeio]|SDN)/i.test(noun) ? `an ${noun}` : `a ${noun}`)
 const pluralOf = ({noun, plural}: EntryKind): string => plural ?? `${noun}s`
 
+/** ` to an IP set`, or nothing for a kind without a parent. */
+const parentPhrase = (preposition: string, {parent}: EntryKind): string =>
+  parent === undefined ? '' : ` ${preposition} ${article(parent.noun)}`
+
 const parentArg = ({parent}: EntryKind): Interfaces.ArgInput =>
-  parent === undefined ? {} : {parent: Args.string({description: parent.description, required: true})}
+  parent === undefined ? {} : {parent: Args.string({description: `Name of the ${parent.noun}.`, required: true})}
 
 function idArg(kind: EntryKind): Interfaces.ArgInput {
-  const {isNumbered, isSingle, noun} = kind
-  const description = isNumbered === true ? `Position of the ${noun} in the list.` : `Name of the ${noun}.`
+  const {idDescription, isSingle, noun} = kind
+  const description = idDescription ?? `Name of the ${noun}.`
   return {...parentArg(kind), ...(isSingle !== true && {id: Args.string({description, required: true})})}
 }
 
@@ -64,7 +68,7 @@ function columnsOf({fields, isNumbered, isSingle}: EntryKind): readonly Column<E
 
 export function listOf(kind: EntryKind) {
   return class extends ListCommand<Entry, Values, Values> {
-    static override summary = `List ${pluralOf(kind)}.`
+    static override summary = `List ${pluralOf(kind)}${parentPhrase('in', kind)}.`
     static override examples = [`<%= config.bin %> <%= command.id %>${parentExample(kind)}`]
     static override args = parentArg(kind)
     static override flags = flagsOf(kind)
@@ -197,7 +201,9 @@ const nodeOf = ({values}: Place): string => String(values['node'] ?? '')
 
 /** Flags of changes that must be applied separately. */
 const applyFlags = ({owner, pending}: EntryKind): Interfaces.FlagInput => ({
-  ...(pending !== undefined && {apply: Flags.boolean({description: 'Apply this and all other pending changes.'})}),
+  ...(pending !== undefined && {
+    apply: Flags.boolean({description: 'Apply the change immediately, along with all other pending changes.'}),
+  }),
   ...((pending ?? owner?.startsWith('firewall')) && confirmFlags),
 })
 
@@ -211,7 +217,8 @@ function riskOf({pending}: EntryKind, place: Place): string {
 export function createOf(kind: EntryKind) {
   const verb = kind.isPart === true ? 'Add' : 'Create'
   return class extends EntryChangeCommand {
-    static override summary = `${verb} ${article(kind.noun)}.`
+    static override summary = `${verb} ${article(kind.noun)}${parentPhrase(kind.isPart === true ? 'to' : 'in', kind)}.`
+    static override description = kind.about
     static override examples: Command.Example[] = [exampleOf(kind)]
     static override args = kind.isNumbered === true ? parentArg(kind) : idArg(kind)
     static override flags: Interfaces.FlagInput = {
@@ -240,14 +247,14 @@ export function setOf(kind: EntryKind) {
     ([, field]) => field.flag !== undefined && isSettable(field) && !/^(flag|inverse)$/.test(field.type ?? ''),
   )
   return class extends EntryChangeCommand {
-    static override summary = `Change ${kind.isSingle === true ? kind.noun : article(kind.noun)}.`
+    static override summary = `Update ${kind.isSingle === true ? kind.noun : article(kind.noun)}.`
     static override examples = [exampleOf(kind, false, isSettable)]
     static override args = idArg(kind)
     static override flags: Interfaces.FlagInput = {
       ...fieldFlags(kind, false, isSettable),
       ...(clearable.length > 0 && {
         unset: Flags.string({
-          description: 'Empty this setting; repeatable.',
+          description: 'Clear a setting. Can be repeated.',
           options: clearable.map(([name]) => flagOf(name)),
           multiple: true,
           multipleNonGreedy: true,
@@ -274,7 +281,7 @@ export function setOf(kind: EntryKind) {
 export function deleteOf(kind: EntryKind) {
   const verb = kind.isPart === true ? 'Remove' : 'Delete'
   return class extends EntryChangeCommand {
-    static override summary = `${verb} ${article(kind.noun)}.`
+    static override summary = `${verb} ${article(kind.noun)}${parentPhrase('from', kind)}.`
     static override examples = [`<%= config.bin %> <%= command.id %>${idExample(kind)} --yes`]
     static override args = idArg(kind)
     static override flags = {...confirmFlags, ...flagsOf(kind), ...applyFlags(kind), ...dryRunFlag}

@@ -16,17 +16,20 @@ const dayFlag = Flags.custom<Date>({
   }),
 })
 
-const nodeFlag = textFlag('Node; optional if there is only one.', 'NODE')
+const nodeFlag = textFlag('Node name. Optional if there is only one node.', 'NODE')
 const firewallFlags = {
-  guest: textFlag('VM or container; without --guest or --node, the cluster.', 'NAME'),
-  node: textFlag('Node.', 'NODE'),
+  guest: textFlag('Use the firewall of this VM or container instead of the cluster firewall.', 'NAME'),
+  node: textFlag('Use the firewall of this node instead of the cluster firewall.', 'NODE'),
 }
 
 /** Flags that select the owner of the entries. */
 export const ownerFlags = {
   node: {node: nodeFlag},
   firewall: firewallFlags,
-  'firewall-rules': {...firewallFlags, group: textFlag('Security group.', 'NAME')},
+  'firewall-rules': {
+    ...firewallFlags,
+    group: textFlag('Use the rules of this security group instead of the cluster rules.', 'NAME'),
+  },
 }
 
 /** Flags for all fields that can be set. */
@@ -51,7 +54,6 @@ export function fieldFlags(
 }
 
 function flagFor(description: string, {choices, type = 'text'}: EntryField): Interfaces.FlagInput[string] {
-  const sentence = description.replace(/\.$/, '')
   switch (type) {
     case 'flag':
     case 'inverse':
@@ -61,9 +63,9 @@ function flagFor(description: string, {choices, type = 'text'}: EntryField): Int
     case 'number':
       return countFlag({description, min: 0})
     case 'texts':
-      return textsFlag(`${sentence}; repeatable.`, 'TEXT')
+      return textsFlag(`${description} Can be repeated.`, 'TEXT')
     case 'secret':
-      return textFlag(`${sentence}, in a file (mode 0600), or - for stdin.`, 'FILE')
+      return textFlag(`Read ${description} from this file (mode 0600). Use - for stdin.`, 'FILE')
     case 'list':
       return textFlag(description, 'a,b')
     case 'text':

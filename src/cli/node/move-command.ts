@@ -12,7 +12,7 @@ import {runAsRoot} from './root-shell.js'
 
 export const nodeMoveFlags = {
   ...memoryCeilingFlag,
-  parallel: countFlag({default: 2, description: 'Number of guests to move at the same time.', max: 16}),
+  parallel: countFlag({default: 2, description: 'Number of guests to migrate in parallel.', max: 16}),
   ...alwaysWaitFlags,
 }
 

@@ -11,7 +11,9 @@ export const nodeOffFlags = {
   ...waitFlags,
   ...dryRunFlag,
   ...confirmFlags,
-  force: Flags.boolean({description: 'Allow running guests on the node, and loss of quorum.'}),
+  force: Flags.boolean({
+    description: 'Continue even if guests are running on the node or the cluster would lose quorum.',
+  }),
 }
 
 const TEXTS = {

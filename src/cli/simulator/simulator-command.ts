@@ -9,7 +9,7 @@ import {ConfigurationCommand} from '../context/configuration-command.js'
 export const simulatorFlags = {
   name: Flags.string({
     default: 'simulator',
-    description: 'Simulator name; several can run at the same time.',
+    description: 'Name of the simulator. Use different names to run several simulators at once.',
     env: 'HOMELAB_SIMULATOR',
     helpValue: 'NAME',
   }),

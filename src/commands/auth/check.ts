@@ -11,9 +11,11 @@ interface Checked {
 }
 
 export default class AuthCheck extends PrivilegeCommand<Checked> {
-  static override summary = 'Check whether this login may run a command (exit 10 if not).'
-  static override description =
-    'Compares the privileges that the command needs with those of the login. Nothing is changed. If the command names a guest, its permissions count, otherwise those for all guests.'
+  static override summary = 'Check whether you have permission to run a command.'
+  static override description = [
+    'Compares your privileges with the privileges that a command needs, without running that command. Exits with code 10 if a privilege is missing.',
+    'If the command names a guest, your permissions on that guest are checked. Otherwise, your permissions on all guests are checked.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> vm start web',
     '<%= config.bin %> <%= command.id %> "vm create web debian-12 --start"',
@@ -21,10 +23,12 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
   ]
 
   static override strict = false
-  static override args = {command: Args.string({description: 'Command, in quotes if it has flags.', required: true})}
+  static override args = {
+    command: Args.string({description: 'Command to check. Put the command in quotes if it has flags.', required: true}),
+  }
   static override flags = {
     path: Flags.string({
-      description: 'Check the permissions on this path, e.g. /vms/100 or /storage/nas; repeatable.',
+      description: 'Check permissions on this ACL path, e.g. /vms/100 or /storage/nas. Can be repeated.',
       helpValue: 'PATH',
       multiple: true,
       multipleNonGreedy: true,

@@ -13,10 +13,12 @@ interface SmallestRole {
 }
 
 export default class AuthRole extends PrivilegeCommand<SmallestRole> {
-  static override summary = 'Show the smallest role that is enough for some commands.'
-  static override description = `Prints the privileges that the commands need to work as they do for an administrator, and the commands that create a role with them and grant it. Include the flags that you use: they can need more. For vm create and lxc create, the file (-f), the machine class and the defaults of the configuration count too. Nothing is changed.
-
-A role on a path replaces those that the same user, token or group inherits there, so use a user or token of its own.`
+  static override summary = 'Show the minimal role needed to run a set of commands.'
+  static override description = [
+    'Prints the privileges that the given commands need. Also prints the commands to create and grant a role with those privileges. Nothing on the cluster is changed.',
+    'Include the flags that you plan to use, because some flags need extra privileges. For `vm create` and `lxc create`, the result also depends on the guest file (-f), the machine class and your configured defaults.',
+    'Grant the role to a dedicated user or API token. In Proxmox VE, a role granted on a path overrides the roles inherited from parent paths.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> "vm create" "backup run"',
     '<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token automation@pve!ci',
@@ -25,12 +27,20 @@ A role on a path replaces those that the same user, token or group inherits ther
   ]
 
   static override strict = false
-  static override args = {command: Args.string({description: 'Commands, each in quotes.', required: true})}
+  static override args = {
+    command: Args.string({
+      description: 'Commands that the role must allow. Put each command in quotes.',
+      required: true,
+    }),
+  }
   static override flags = {
     name: textFlag('Name of the role. Default: homelab.', 'ROLE'),
-    user: {...textFlag('User who gets the role. Default: this login.', 'USER@REALM'), exclusive: ['token', 'group']},
-    token: {...textFlag('API token that gets the role.', 'USER@REALM!NAME'), exclusive: ['user', 'group']},
-    group: {...textFlag('Group that gets the role.', 'GROUP'), exclusive: ['user', 'token']},
+    user: {
+      ...textFlag('User to grant the role to. Default: the current login.', 'USER@REALM'),
+      exclusive: ['token', 'group'],
+    },
+    token: {...textFlag('API token to grant the role to.', 'USER@REALM!NAME'), exclusive: ['user', 'group']},
+    group: {...textFlag('Group to grant the role to.', 'GROUP'), exclusive: ['user', 'token']},
   }
 
   override async run(): Promise<SmallestRole> {

@@ -6,7 +6,8 @@ import {checkedLoginFields, type CheckedLogin} from '../../cli/context/fields.js
 export default class AuthStatus extends ConfigurationCommand<CheckedLogin> {
   static override args = {context: Args.string({description: 'Context name. Default: the current context.'})}
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --json']
-  static override summary = 'Show the login of a context and check that it works (exit 4 if not).'
+  static override summary = 'Show the current login and check that it works.'
+  static override description = 'Exits with code 4 if the cluster rejects your credentials.'
 
   override async run(): Promise<CheckedLogin> {
     const {args} = await this.parse(AuthStatus)

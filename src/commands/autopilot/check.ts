@@ -11,11 +11,14 @@ const MONTH_MS = 30 * 86_400_000
 const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unreachable'])
 
 export default class AutopilotCheck extends AutopilotCommand {
-  static override summary = 'Check whether services work; exit 10 if one does not.'
-  static override description = `What fails is checked again until it counts as down. Messages are sent when something goes down and when it works again: one for each cause, not for what depends on it.`
+  static override summary = 'Run the health checks of services.'
+  static override description = [
+    'A failed health check is retried before the service is marked as down. Exits with code 10 if a service is not healthy.',
+    'The autopilot sends an alert when a service goes down and another when the service recovers. Services that fail only because a dependency is down do not send their own alerts.',
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']
   static override args = {
-    service: Args.string({description: 'Names of services; by default all.', ignoreStdin: true}),
+    service: Args.string({description: 'Services to check. Default: all services.', ignoreStdin: true}),
   }
   static override strict = false
   static override flags = listFlags

@@ -12,25 +12,26 @@ import {EXIT_CODES} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 
 const {bridge, cores, gateway, ip, mount, node, storage, vlan, vmid} = containerFlags
-const memory = {...containerFlags.memory, description: 'Memory, e.g. 2GiB [default: 1GiB].'}
+const memory = {...containerFlags.memory, description: 'Memory size, e.g. 2GiB. Default: 1GiB.'}
 const OF_CONTAINER = {bridge, cores, gateway, ip, memory, mount, node, storage, vlan, vmid}
 
 type DeployFlags = Interfaces.InferredFlags<typeof AutopilotDeploy.flags>
 
 export default class AutopilotDeploy extends AutopilotCommand {
-  static override summary = 'Run the autopilot in a container of its own on the cluster.'
-  static override description = `Creates a Debian container, installs homelab there with the autopilot file and the secrets that it needs, gives it an API token of its own with as few privileges as possible, and starts it with its dashboard. The same command again continues after an interruption, and brings changes of the file and new versions.
-
-It connects to the node over SSH; see "lxc exec" for the settings. Hosts that the file names accept a new SSH key of the container. Folders of this computer do not exist there: name their host, or use --mount.`
+  static override summary = 'Deploy the autopilot to a container on the cluster.'
+  static override description = [
+    'Creates a Debian container and starts the autopilot and its dashboard there. The container gets homelab, your autopilot config file and its secrets, and an API token with minimal privileges. Run the command again to upgrade homelab, apply config changes or continue an interrupted deployment.',
+    "Deploying requires SSH access to the node; see `homelab proxmox lxc exec --help`. The container's new SSH key is authorized on every host in the autopilot config file. The container cannot see folders on this machine. To back up such a folder, set `host` for its service. To add a disk for backups, use --mount.",
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
-    {description: 'See what it would do', command: '<%= config.bin %> <%= command.id %> --dry-run'},
+    {description: 'Preview the deployment', command: '<%= config.bin %> <%= command.id %> --dry-run'},
     {
-      description: 'With a disk for backups of files',
+      description: 'Add a 500 GiB disk for file backups',
       command: '<%= config.bin %> <%= command.id %> --mount nas:500GiB,mp=/mnt/backups',
     },
     {
-      description: 'Take it away; its state is kept on this computer for the next time',
+      description: 'Remove the container, and save its state on this machine',
       command: '<%= config.bin %> <%= command.id %> --remove',
     },
   ]
@@ -39,10 +40,13 @@ It connects to the node over SSH; see "lxc exec" for the settings. Hosts that th
   }
   static override flags = {
     ...OF_CONTAINER,
-    template: textFlag('Container template [default: the newest Debian].', 'TEMPLATE'),
-    program: textFlag('homelab for Linux as one file; by default this program, if it is one.', 'FILE'),
+    template: textFlag('Container template. Default: the latest Debian template.', 'TEMPLATE'),
+    program: textFlag(
+      'Path to the standalone homelab binary for Linux amd64. Required unless you are running that binary.',
+      'FILE',
+    ),
     remove: Flags.boolean({description: 'Delete the container, its API token and its SSH key.'}),
-    'delete-backups': Flags.boolean({description: 'With --remove: also if the container holds backups.'}),
+    'delete-backups': Flags.boolean({description: 'With --remove, delete the container even if it holds backups.'}),
     ...{timeout: waitFlags.timeout, 'poll-interval': waitFlags['poll-interval']},
     ...dryRunFlag,
     ...confirmFlags,

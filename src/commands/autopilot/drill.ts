@@ -9,16 +9,22 @@ import {Drills} from '../../autopilot/drills/runs.js'
 import {AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotDrill extends AutopilotCommand {
-  static override summary = 'Practise the loss of a server: restore services in their order, and print a report.'
-  static override description = `A drill is a list of steps in the autopilot file. Services are restored next to the originals, isolated and checked, as with restore-test; what people have to do is asked for. The report is in Markdown. To continue after an interruption: homelab autopilot resume.`
+  static override summary = 'Run a disaster recovery drill and print a report.'
+  static override description = [
+    'A drill is a list of recovery steps, defined under `drills` in the autopilot config file. Each restore step runs a restore test, which leaves the original service untouched. Each manual step asks you to confirm that you have done it.',
+    'The report is printed as Markdown. To continue an interrupted drill, use `homelab autopilot resume`.',
+  ].join('\n\n')
   static override examples = [
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> new-server --dry-run'},
+    {
+      description: 'List the steps of the drill without running them',
+      command: '<%= config.bin %> <%= command.id %> new-server --dry-run',
+    },
     '<%= config.bin %> <%= command.id %> new-server > report.md',
   ]
   static override args = {drill: Args.string({description: 'Name of the drill.', ignoreStdin: true, required: true})}
   static override flags = {
     ...dryRunFlag,
-    'skip-manual': Flags.boolean({description: 'Leave out what people have to do.'}),
+    'skip-manual': Flags.boolean({description: 'Skip the manual steps of the drill.'}),
     'poll-interval': runFlags['poll-interval'],
   }
 

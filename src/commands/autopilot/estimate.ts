@@ -4,9 +4,11 @@ import {showResults} from '../../cli/output/results.js'
 import {StorageEstimates} from '../../autopilot/estimate/storage.js'
 
 export default class AutopilotEstimate extends AutopilotCommand {
-  static override summary = 'Estimate how much storage the backups need, with each way of storing them.'
-  static override description = `Reads the files of the services, up to 1 GiB of each, and compares them with earlier backups: how well they can be compressed, what is there twice, and how much changes. The commands pre and post of the services do not run.
-Both numbers are for the backups that there are now, and for the time when the retention keeps as many as it can.`
+  static override summary = 'Estimate how much storage the backups need.'
+  static override description = [
+    'Compares the storage needed for compressed archives with the storage needed for restic or Proxmox Backup Server. Each estimate shows two sizes: the size today, and the size once the retention policy keeps its maximum number of backups.',
+    "The command reads up to 1 GiB of each service's files to measure compression, duplicate data and the rate of change. No backup is created, and the `pre` and `post` hooks do not run.",
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override args = serviceArgs
   static override strict = false

@@ -12,14 +12,16 @@ import {textsFlag} from '../../cli/flags.js'
 import {counted} from '../../domain/text/lines.js'
 
 export default class AutopilotInit extends InitCommand {
-  static override summary = 'Write the autopilot file, or bring it up to date with what runs in the cluster.'
-  static override description = `On a terminal, asks what matters: what is backed up and where, who hears of problems, updates, and copies. Then it shows the file, writes it, and offers to start.
-All VMs and containers are backed up, also new ones; templates are left out. With --host, it works without Proxmox VE as well.
-In an existing file, it adds what is new, and comments out guests that were deleted. All other settings and comments stay. If the file is for another cluster than the current context, it offers to write a new one (--replace).`
+  static override summary = 'Create or update the autopilot config file.'
+  static override description = [
+    'In a terminal, a setup wizard asks about backups, alerts, updates and additional backup destinations. The wizard shows the config file before saving it, then offers to start the autopilot.',
+    'By default, the autopilot backs up every VM and container, including guests that you create later. Templates are skipped. To set up the autopilot without Proxmox VE, use --host or --root.',
+    'If the config file already exists, the command adds new services and comments out deleted guests. Your other settings and comments are kept. To start over, for example with a different cluster, use --replace.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     {
-      description: 'Without questions',
+      description: 'Create the config file without prompts',
       command: '<%= config.bin %> <%= command.id %> --yes --storage nas --notify phone',
     },
     '<%= config.bin %> <%= command.id %> --host root@docker1 --host localhost',
@@ -28,13 +30,13 @@ In an existing file, it adds what is new, and comments out guests that were dele
   static override flags = {
     ...answerFlags,
     host: textsFlag(
-      'Also add the virtual machines of libvirt and the Compose projects of this host, over SSH; localhost is this computer.',
+      'Add the Compose projects and libvirt VMs found on this SSH host. Use localhost for this machine. Can be repeated.',
       'HOST',
     ),
     replace: Flags.boolean({
-      description: 'Write a new file for the current context, and keep the former one next to it.',
+      description: 'Write a new config file for the current context, and keep a copy of the old file.',
     }),
-    yes: Flags.boolean({char: 'y', description: 'Ask nothing, and use the defaults.', env: 'HOMELAB_YES'}),
+    yes: Flags.boolean({char: 'y', description: 'Accept the defaults without prompting.', env: 'HOMELAB_YES'}),
   }
 
   async run(): Promise<object> {

@@ -10,17 +10,21 @@ import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 
 export default class AutopilotInstall extends AutopilotCommand {
-  static override summary =
-    'Install "homelab autopilot serve" as a service of systemd, which does everything at its time.'
-  static override description = `Writes a systemd unit, and prints how to start it. It then makes the backups, checks the services, sends messages, and serves the dashboard.
-As root (also with sudo) the unit is for the whole system, runs as root and uses the files of root. Otherwise it is a unit of the user.`
+  static override summary = 'Install the autopilot as a systemd service.'
+  static override description = [
+    'Writes a systemd unit that runs `homelab autopilot serve`, and prints the commands to start the unit.',
+    "When run as root or with sudo, the command installs a system unit that runs as root and uses root's configuration. Otherwise, the command installs a user unit.",
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
-    {description: 'Show the unit', command: '<%= config.bin %> <%= command.id %> --dry-run'},
+    {
+      description: 'Print the systemd unit without installing it',
+      command: '<%= config.bin %> <%= command.id %> --dry-run',
+    },
   ]
   static override flags = {
     ...dryRunFlag,
-    start: Flags.boolean({description: 'Also start it now.'}),
+    start: Flags.boolean({description: 'Start the systemd service after installing it.'}),
     ...serveFlags,
   }
 

@@ -5,18 +5,25 @@ import {durationFlag} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 
 export default class AutopilotMute extends AutopilotCommand {
-  static override summary = 'Report nothing about a service until it works again, or for some time.'
-  static override description =
-    'Without a name, lists what is muted. Nodes and storages have the names that messages use.'
+  static override summary = 'Mute alerts for a service, node or storage.'
+  static override description = [
+    'Alerts stay muted until the service recovers. To mute alerts for a fixed time, use --for.',
+    'Run the command without arguments to list everything that is muted.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> db',
     '<%= config.bin %> <%= command.id %> db --for 2h',
     "<%= config.bin %> <%= command.id %> 'node pve2' --off",
   ]
-  static override args = {name: Args.string({description: 'Service, node or storage.', ignoreStdin: true})}
+  static override args = {
+    name: Args.string({
+      description: 'Service, node or storage, named as in its alerts, e.g. db or "node pve2".',
+      ignoreStdin: true,
+    }),
+  }
   static override flags = {
-    for: durationFlag({description: 'Duration, e.g. 2h; by default until it works again.'}),
-    off: Flags.boolean({description: 'Report problems again.', exclusive: ['for']}),
+    for: durationFlag({description: 'How long to mute alerts, e.g. 2h. Default: until the service recovers.'}),
+    off: Flags.boolean({description: 'Unmute alerts.', exclusive: ['for']}),
   }
 
   protected override readonly needsGuests = false

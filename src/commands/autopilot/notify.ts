@@ -12,12 +12,14 @@ import {programEnvironment} from '../../autopilot/programs/environment.js'
 const MOST_SENT = 100
 
 export default class AutopilotNotify extends AutopilotCommand {
-  static override summary = 'Send waiting messages and list the rest, or send a test message to a channel.'
+  static override summary = 'Send queued notifications or test a notification channel.'
+  static override description =
+    'Without arguments, the command sends queued notifications and lists those that are still undelivered. With a channel name, the command sends a test notification to that channel.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> email']
-  static override args = {channel: Args.string({description: 'Channel to test.', ignoreStdin: true})}
+  static override args = {channel: Args.string({description: 'Notification channel to test.', ignoreStdin: true})}
   static override flags = {
     ...listFlags,
-    history: Flags.boolean({description: 'List what was sent, newest first.'}),
+    history: Flags.boolean({description: 'List sent notifications, newest first.'}),
   }
 
   protected override readonly needsGuests = false

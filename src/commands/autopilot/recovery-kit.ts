@@ -7,15 +7,20 @@ import {confirm} from '../../cli/change.js'
 import {confirmFlags} from '../../cli/flags.js'
 
 export default class AutopilotRecoveryKit extends AutopilotCommand {
-  static override summary = 'Print what is needed to restore everything on a new computer, with all passwords.'
-  static override description =
-    'One page with the places of the backups, their passwords, and the commands in their order. Keep it in another building: a good backup is useless if its password was only on the lost computer.'
+  static override summary = 'Print the instructions and passwords for disaster recovery.'
+  static override description = [
+    'The recovery kit lists your backup destinations, their passwords, and the commands to restore everything on a new machine.',
+    'Print the recovery kit on paper and keep it in another building. An encrypted backup cannot be restored without its password.',
+  ].join('\n\n')
   static override examples = [
-    {description: 'For the printer, with QR codes', command: '<%= config.bin %> <%= command.id %> --html > kit.html'},
+    {
+      description: 'Create a printable page with QR codes',
+      command: '<%= config.bin %> <%= command.id %> --html > kit.html',
+    },
     '<%= config.bin %> <%= command.id %>',
   ]
   static override flags = {
-    html: Flags.boolean({description: 'Print a page for the browser, with QR codes.'}),
+    html: Flags.boolean({description: 'Output a printable HTML page with QR codes.'}),
     ...confirmFlags,
   }
 

@@ -4,8 +4,12 @@ import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotRestoreTest extends AutopilotCommand {
-  static override summary = 'Restore backups next to the originals, and find out whether they work.'
-  static override description = `Without names, the services whose turn it is are tested. VMs and containers get a VMID of restore_testing.vmid_range and no network; before they start, it is verified that nothing connects them to the originals. Then the checks of the service run inside, and the test guest is deleted. Files are restored to a temporary folder and compared.`
+  static override summary = 'Test that backups can be restored.'
+  static override description = [
+    'Restores the latest backups without touching the original services. Without arguments, the command tests the next services in the test rotation.',
+    'A VM or container is restored as a temporary guest with no network. The temporary guest starts only after its isolation is verified. The health checks of the service then run inside the temporary guest, which is deleted afterwards. Temporary guests use the VMIDs in restore_testing.vmid_range.',
+    'Files are restored to a temporary folder and compared with the backup.',
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']
   static override args = serviceArgs
   static override strict = false

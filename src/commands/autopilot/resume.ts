@@ -51,16 +51,17 @@ const KINDS: Readonly<
 }
 
 export default class AutopilotResume extends AutopilotCommand {
-  static override summary = 'Continue a run that was interrupted.'
+  static override summary = 'Resume an interrupted run.'
   static override description =
-    'What the run has already done, or what is still being done, is found and not done again.'
+    'Continues a backup, restore, update or other run from the point where it stopped. Steps that have finished or are still running are not repeated.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> 20260131-033000-k3v9',
   ]
   static override args = {
     run: Args.string({
-      description: 'Run to continue; by default a restore, or else the newest that is not finished.',
+      description:
+        'ID of the run to resume. Default: an unfinished restore if there is one, otherwise the latest unfinished run.',
       ignoreStdin: true,
     }),
   }

@@ -8,9 +8,11 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
 
 export default class AutopilotRollback extends AutopilotCommand {
-  static override summary = 'Return a service to the state before its last update.'
-  static override description =
-    'Possible as long as its snapshot or images are kept (updates.keep_snapshot, by default 24 hours). What the service has stored since then is lost, except in the volumes of containers.'
+  static override summary = 'Undo the last update of a service.'
+  static override description = [
+    'Reverts the service to the snapshot or Docker images saved before the update. The snapshot or images are kept for 24 hours by default (updates.keep_snapshot).',
+    'A rollback discards all data that the service has written since the update, except data in Docker volumes.',
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> nextcloud']
   static override args = {
     service: Args.string({description: 'Service to roll back.', ignoreStdin: true, required: true}),

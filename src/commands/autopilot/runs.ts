@@ -6,12 +6,14 @@ import {asTime} from '../../cli/output/human.js'
 import {runHistory, runSteps, type StepRow} from '../../autopilot/runs/history.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
-  static override summary = 'List runs, newest first, or the services of one run.'
+  static override summary = 'List recent runs or show the details of one run.'
+  static override description =
+    'A run is one autopilot operation, such as a backup, restore or update. Pass a run ID to see the result for each service.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> 20260131-033000-k3v9',
   ]
-  static override args = {run: Args.string({description: 'Run to show.', ignoreStdin: true})}
+  static override args = {run: Args.string({description: 'ID of the run to show.', ignoreStdin: true})}
   static override flags = {
     ...listFlags,
     limit: countFlag({default: 20, description: 'Maximum number of runs to show.'}),

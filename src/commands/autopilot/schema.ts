@@ -1,7 +1,9 @@
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 
 export default class AutopilotSchema extends AutopilotCommand {
-  static override summary = 'Print the JSON Schema of the autopilot file, for editors.'
+  static override summary = 'Print the JSON Schema of the autopilot config file.'
+  static override description =
+    'Editors can use the JSON Schema to validate and autocomplete the autopilot config file.'
   static override examples = ['<%= config.bin %> <%= command.id %> > homelab-autopilot.schema.json']
 
   async run(): Promise<object> {

@@ -18,13 +18,16 @@ const LAST_MS = 700
 const RETRY_MS = 30_000
 
 export default class AutopilotServe extends AutopilotCommand {
-  static override summary = 'Back up, update and check everything at its time, and serve the dashboard.'
-  static override description = `Does what the autopilot file says until it is stopped: makes backups, tests restores, checks services and sends messages. To let systemd run it: homelab autopilot install.
-The dashboard is at http://127.0.0.1:8417, for this computer only, unless --listen says something else. On a terminal, prints an address that logs you in, otherwise where its token is. There are also an API and metrics for Prometheus, which take the token as a bearer token.`
+  static override summary = 'Run the autopilot daemon and serve the dashboard.'
+  static override description = [
+    'Runs backups, restore tests, updates and health checks on the schedules in the autopilot config file. The daemon stays in the foreground until you stop it. To run the daemon as a systemd service, use `homelab autopilot install`.',
+    'By default, the dashboard is at http://127.0.0.1:8417 and accepts connections only from this machine. In a terminal, the command prints a login link for the dashboard. Without a terminal, the command prints the path of the file that holds the dashboard token.',
+    'The daemon also serves an HTTP API and Prometheus metrics. To use either, send the dashboard token as a bearer token.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     {
-      description: 'For the whole network',
+      description: 'Make the dashboard available on your network',
       command: '<%= config.bin %> <%= command.id %> --listen 0.0.0.0:8417 --host lab.lan',
     },
   ]

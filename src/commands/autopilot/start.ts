@@ -5,10 +5,11 @@ import {STARTS} from '../../autopilot/cli/run-words.js'
 import {StartRuns} from '../../autopilot/runs/power.js'
 
 export default class AutopilotStart extends AutopilotCommand {
-  static override summary = 'Start services, whatever they are: guests, Compose projects, units.'
-  static override description = 'What a service depends on starts first, if it is named as well.'
+  static override summary = 'Start services.'
+  static override description =
+    'Starts VMs, containers, Compose projects and systemd units. If you name several services, dependencies start first.'
   static override examples = ['<%= config.bin %> <%= command.id %> db nextcloud']
-  static override args = {service: Args.string({description: 'Names of services.', ignoreStdin: true, required: true})}
+  static override args = {service: Args.string({description: 'Services to start.', ignoreStdin: true, required: true})}
   static override strict = false
 
   protected override readonly unrecorded = 'nothing is recorded'

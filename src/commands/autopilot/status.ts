@@ -16,22 +16,23 @@ import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/ba
 import type {BackupPart} from '../../autopilot/settings/run.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
-  static override summary =
-    'Show the last check and the last verified backup of each service; exit 10 if one has a problem.'
-  static override description =
-    'Checks each backup at its destination. A backup that cannot be checked is unknown, and counts as a problem. Health is the result of the last health check, or unknown if that check is too old. Also shows whether a daemon is running on this machine.'
+  static override summary = 'Show the health and latest backup of each service.'
+  static override description = [
+    'Checks each backup at its destination. A backup that cannot be checked is shown as unknown and counts as a problem. Exits with code 10 if any service has a problem.',
+    'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
     `<%= config.bin %> <%= command.id %> --jq '.[] | select(.backup != "ok").name'`,
   ]
   static override args = {
-    service: Args.string({description: 'Service to show; by default all.', ignoreStdin: true}),
+    service: Args.string({description: 'Service to show. Default: all services.', ignoreStdin: true}),
   }
   static override flags = {
     ...listFlags,
     lost: textFlag(
-      'Show what would be left if this were lost: home, this-computer, a node, a storage or a place of copies.',
+      'Show which backups would survive the loss of a node, storage, backup destination, this machine (this-computer) or your whole site (home).',
       'PLACE',
     ),
   }

@@ -5,11 +5,13 @@ import {STOPS} from '../../autopilot/cli/run-words.js'
 import {StopRuns} from '../../autopilot/runs/power.js'
 
 export default class AutopilotStop extends AutopilotCommand {
-  static override summary = 'Stop services, whatever they are: guests, Compose projects, units.'
-  static override description =
-    'What depends on a service stops first, if it is named as well. Nothing is reported about a service until it works again.'
+  static override summary = 'Stop services.'
+  static override description = [
+    'Stops VMs, containers, Compose projects and systemd units. If you name several services, dependencies stop last.',
+    'Alerts for a stopped service are muted until the service is healthy again.',
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> db nextcloud']
-  static override args = {service: Args.string({description: 'Names of services.', ignoreStdin: true, required: true})}
+  static override args = {service: Args.string({description: 'Services to stop.', ignoreStdin: true, required: true})}
   static override strict = false
 
   protected override readonly unrecorded = 'nothing is recorded'

@@ -13,9 +13,11 @@ import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotUpdate extends AutopilotCommand {
-  static override summary = 'Update services, and roll back what does not work afterwards.'
-  static override description = `Updates only what works before. Takes a snapshot (or keeps the images), installs the updates, and checks the service until it works steadily. If it does not, it is rolled back (exit 11); where that is impossible, the message says what to do (exit 12).
-What a service stores between the snapshot and a rollback is lost.`
+  static override summary = 'Update services, with automatic rollback.'
+  static override description = [
+    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Compose project, the old images are kept instead of a snapshot. Services that are already unhealthy are skipped.',
+    'If the health checks fail after an update, the service is rolled back (exit code 11). A rollback discards the data written since the snapshot. If a rollback is not possible, the error message explains how to recover (exit code 12).',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --check',
     '<%= config.bin %> <%= command.id %>',
@@ -25,10 +27,11 @@ What a service stores between the snapshot and a rollback is lost.`
   static override strict = false
   static override flags = {
     check: Flags.boolean({
-      description: 'Only list what is available. Fails if a service or a package source cannot be checked.',
+      description:
+        'List available updates without installing them. Fails if a service or package source cannot be checked.',
     }),
     ...runFlags,
-    parallel: countFlag({default: 1, description: 'Number of services at the same time.', max: 64}),
+    parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),
   }
 
   async run(): Promise<object> {

@@ -11,26 +11,35 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
 
 export default class AutopilotUpgradeNodes extends AutopilotCommand {
-  static override summary = 'Upgrade Proxmox VE nodes one after the other, while their guests run on the others.'
-  static override description = `For each node: checks quorum without it, backups and running tasks, moves its guests away, installs all updates over SSH as root, restarts the node if needed, waits until it works in the cluster with its storages, and moves the guests back.
-Stops at the first problem, with the next step in the message: exit 8 if nothing was changed, else 12. To continue: homelab autopilot resume.`
+  static override summary = 'Upgrade Proxmox VE nodes one at a time.'
+  static override description = [
+    'Guests keep running on the other nodes during the upgrade. The command needs SSH access to each node as root.',
+    'Each node goes through these steps:\n1. Check quorum, guest backups and running tasks.\n2. Migrate the guests to other nodes.\n3. Install all package updates, and reboot if needed.\n4. Wait until the node has rejoined the cluster and its storages are active.\n5. Migrate the guests back.',
+    'The upgrade stops at the first problem. The exit code is 8 if nothing was changed, and 12 otherwise. After you fix the problem, continue with `homelab autopilot resume`.',
+  ].join('\n\n')
   static override examples = [
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> --dry-run'},
+    {
+      description: 'Preview the upgrade without changing anything',
+      command: '<%= config.bin %> <%= command.id %> --dry-run',
+    },
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> pve2 pve3 --blocked shutdown',
   ]
-  static override args = {node: Args.string({description: 'Node names; by default all.', ignoreStdin: true})}
+  static override args = {node: Args.string({description: 'Nodes to upgrade. Default: all nodes.', ignoreStdin: true})}
   static override strict = false
   static override flags = {
     ...dryRunFlag,
     ...confirmFlags,
     blocked: Flags.option({default: 'fail', options: ['fail', 'shutdown'] as const})({
-      description: 'Running guests that cannot move: fail (changes nothing) or shutdown (started again afterwards).',
+      description:
+        'How to handle running guests that cannot be migrated: abort the upgrade (fail), or stop them until the node is upgraded (shutdown).',
     }),
-    'with-local-disks': Flags.boolean({description: 'Copy disks on local storage.'}),
-    'without-backups': Flags.boolean({description: 'Allow guests without a recent backup.'}),
+    'with-local-disks': Flags.boolean({
+      description: 'Also migrate guests with local disks, by copying the disks to the target node.',
+    }),
+    'without-backups': Flags.boolean({description: 'Upgrade a node even if some of its guests have no recent backup.'}),
     'allow-quorum-loss': Flags.boolean({
-      description: 'Also upgrade nodes without which the cluster loses its quorum, e.g. one of two.',
+      description: 'Upgrade a node even if the cluster loses quorum while the node is down, as in a two-node cluster.',
     }),
   }
 

@@ -18,11 +18,15 @@ import {BackupRuns} from '../../autopilot/backup/runs.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 
 export default class AutopilotValidate extends AutopilotCommand {
-  static override summary = 'Check the autopilot file.'
+  static override summary = 'Validate the autopilot config file.'
   static override description =
-    'With --online, also whether the guests, storages, files, programs and secrets exist; nothing is changed or sent.'
+    'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist. Validation changes nothing and sends no notifications.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --online']
-  static override flags = {online: Flags.boolean({description: 'Also check what the file refers to.'})}
+  static override flags = {
+    online: Flags.boolean({
+      description: 'Also check that the configured guests, storages, files, programs and secrets exist.',
+    }),
+  }
 
   protected override readonly needsGuests = 'later'
 

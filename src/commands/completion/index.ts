@@ -4,14 +4,18 @@ import {BaseCommand} from '../../cli/base-command.js'
 import {COMPLETION_SCRIPTS, SHELLS} from '../../cli/completion/scripts.js'
 
 export default class Completion extends BaseCommand {
-  static override summary = 'Print the script that completes commands, flags and names.'
-  static override description =
-    'To set it up: homelab completion install. Names of guests, nodes and storages come from the cluster, and are kept for a few seconds.'
+  static override summary = 'Print a shell completion script.'
+  static override description = [
+    'To set up shell completion automatically, run `homelab completion install`.',
+    'The script completes commands, flags and the names of guests, nodes and storages. Names are fetched from the cluster and cached for a few seconds.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> bash > /etc/bash_completion.d/homelab',
     '<%= config.bin %> <%= command.id %> fish | source',
   ]
-  static override args = {shell: Args.string({description: 'Your shell.', options: SHELLS, required: true})}
+  static override args = {
+    shell: Args.string({description: 'Shell to print the completion script for.', options: SHELLS, required: true}),
+  }
 
   override async run() {
     const {args} = await this.parse(Completion)

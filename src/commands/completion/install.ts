@@ -6,13 +6,16 @@ import {SHELLS, type Shell} from '../../cli/completion/scripts.js'
 import {dryRunFlag} from '../../cli/flags.js'
 
 export default class CompletionInstall extends BaseCommand<Installed> {
-  static override summary = 'Set up completion for your shell.'
-  static override description = 'Writes the script, and adds a line that loads it to ~/.bashrc or ~/.zshrc.'
+  static override summary = 'Install shell completion.'
+  static override description =
+    'Installs the completion script for your shell. For bash and zsh, the command also adds a line to ~/.bashrc or ~/.zshrc that loads the script.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> zsh --dry-run',
   ]
-  static override args = {shell: Args.string({description: 'Default: your login shell.', options: SHELLS})}
+  static override args = {
+    shell: Args.string({description: 'Shell to install completion for. Default: your login shell.', options: SHELLS}),
+  }
   static override flags = dryRunFlag
 
   override async run(): Promise<Installed> {

@@ -1,8 +1,10 @@
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 
 export default class ConfigPath extends ConfigurationCommand {
-  static override description =
-    'The files need not exist. Set HOMELAB_CONFIG_DIR and HOMELAB_STATE_DIR to use other folders. The project file is .homelab.yaml or homelab.yaml in this folder or a parent.'
+  static override description = [
+    'Paths are printed even if the files do not exist yet. To use different folders, set HOMELAB_CONFIG_DIR and HOMELAB_STATE_DIR.',
+    'The project file is the .homelab.yaml or homelab.yaml in the current folder or a parent folder.',
+  ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>']
   static override summary = 'Print the paths of the config and state files.'
 

@@ -4,9 +4,11 @@ import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import {confirmFlags} from '../../cli/flags.js'
 
 export default class ConfigTrust extends ConfigurationCommand {
-  static override summary = 'Approve the project file in this folder.'
-  static override description =
-    'A project file (.homelab.yaml or homelab.yaml, in this folder or a parent) can select one of your contexts and set defaults, also by node, and machine classes. Its contexts, logins, commands, SSH settings and images are ignored until you approve the file, and again after each change.'
+  static override summary = 'Trust the project file in the current folder.'
+  static override description = [
+    'A project file is a .homelab.yaml or homelab.yaml in the current folder or a parent folder. Any project file can select one of your contexts, set defaults and define machine classes.',
+    'Contexts, credentials, commands, SSH settings and images in a project file are ignored until you trust the file. You must trust the project file again after each change.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --yes',
@@ -14,11 +16,11 @@ export default class ConfigTrust extends ConfigurationCommand {
     '<%= config.bin %> <%= command.id %> homelab-autopilot.yaml',
   ]
   static override args = {
-    file: Args.string({description: 'Autopilot file in this folder, instead of the project file.', ignoreStdin: true}),
+    file: Args.string({description: 'Autopilot config file to trust instead of the project file.', ignoreStdin: true}),
   }
   static override flags = {
     ...confirmFlags,
-    revoke: Flags.boolean({description: 'Revoke the approval.'}),
+    revoke: Flags.boolean({description: 'Stop trusting the file.'}),
   }
 
   override async run() {

@@ -1,9 +1,10 @@
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 
 export default class ConfigValidate extends ConfigurationCommand<{valid: true; files: readonly string[]}> {
-  static override description = 'Reports all problems, with file, line, column and how to fix them (exit 78).'
+  static override description =
+    'Reports each error with its file, line, column and a suggested fix. Exits with code 78 if a config file is invalid.'
   static override examples = ['<%= config.bin %> <%= command.id %>']
-  static override summary = 'Check the configuration files.'
+  static override summary = 'Validate the config files.'
 
   override async run(): Promise<{valid: true; files: readonly string[]}> {
     await this.parse(ConfigValidate)

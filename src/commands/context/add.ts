@@ -7,13 +7,14 @@ import {textFlag} from '../../cli/flags.js'
 
 export default class ContextAdd extends ConfigurationCommand<ContextRow> {
   static override args = {name: Args.string({description: 'Context name.', required: true})}
-  static override description = 'Does not contact the cluster. To check the login too, use `homelab auth login`.'
+  static override description =
+    'A context stores the address and credentials of a cluster. This command saves a context without contacting the cluster. To verify the credentials at the same time, use `homelab auth login` instead.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> lab --endpoint https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-command "pass show pve/homelab"',
   ]
   static override flags = {
     endpoint: Flags.string({
-      description: 'URL of a node; repeatable, tried in this order.',
+      description: 'URL of a node. Repeat the flag to add fallback nodes, which are tried in order.',
       helpValue: 'URL',
       multiple: true,
       multipleNonGreedy: true,
@@ -24,10 +25,12 @@ export default class ContextAdd extends ConfigurationCommand<ContextRow> {
       exclusive: ['ca-file'],
       helpValue: 'AA:BB:…',
     }),
-    'ca-file': textFlag("The cluster's CA certificate (PEM).", 'FILE'),
+    'ca-file': textFlag('Verify the server with this CA certificate (PEM).', 'FILE'),
     ...loginFlags,
-    use: Flags.boolean({description: 'Make this the current context, even if there is one.'}),
-    replace: Flags.boolean({description: 'Replace an existing context, but keep its defaults.'}),
+    use: Flags.boolean({description: 'Switch to the new context, even if a current context is already set.'}),
+    replace: Flags.boolean({
+      description: 'Overwrite an existing context with the same name, keeping its default settings.',
+    }),
   }
   static override summary = 'Add a context.'
 

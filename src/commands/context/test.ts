@@ -6,9 +6,9 @@ import {checkedLoginFields, type CheckedLogin} from '../../cli/context/fields.js
 export default class ContextTest extends ConfigurationCommand<CheckedLogin> {
   static override args = {name: Args.string({description: 'Context name. Default: the current context.'})}
   static override description =
-    'Checks the certificate and the login (exit 3 if the server is unreachable, 4 if the login is refused).'
+    'Checks the server certificate and your credentials. Exits with code 3 if the server is unreachable, or code 4 if the login is rejected.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> lab']
-  static override summary = 'Test the connection of a context.'
+  static override summary = 'Test the connection to a cluster.'
 
   override async run(): Promise<CheckedLogin> {
     const {args} = await this.parse(ContextTest)

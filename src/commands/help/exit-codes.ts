@@ -4,9 +4,9 @@ import {exitCodeTable, type ExitCodeMeaning, type Failure} from '../../domain/fa
 
 export default class HelpExitCodes extends ListCommand<ExitCodeMeaning> {
   static override description =
-    'They are the same with and without --json. `error.code` in the JSON says more exactly what happened.'
+    'Exit codes are the same with and without --json. In JSON output, the `error.code` field identifies the error more precisely.'
   static override examples = ['<%= config.bin %> help exit-codes', '<%= config.bin %> help exit-codes --json']
-  static override summary = 'List the exit codes and what they mean.'
+  static override summary = 'List the exit codes and their meanings.'
 
   protected readonly columns = [
     {key: 'code', align: 'right' as const},

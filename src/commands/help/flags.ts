@@ -10,9 +10,9 @@ interface GlobalFlag {
 }
 
 export default class HelpFlags extends ListCommand<GlobalFlag> {
-  static override description = 'A flag has priority over its environment variable.'
+  static override description = 'Global flags work with every command. A flag overrides its environment variable.'
   static override examples = ['<%= config.bin %> help flags']
-  static override summary = 'List the global flags, which every command has.'
+  static override summary = 'List the global flags.'
 
   protected readonly columns = [
     {key: 'flag', whole: true},

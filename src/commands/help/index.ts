@@ -3,9 +3,9 @@ import {Args, loadHelpClass} from '@oclif/core'
 import {BaseCommand} from '../../cli/base-command.js'
 
 export default class Help extends BaseCommand<{topic: string}> {
-  static override args = {command: Args.string({description: 'Command or topic to explain.', multiple: true})}
+  static override args = {command: Args.string({description: 'Command or topic to show help for.', multiple: true})}
   static override examples = ['<%= config.bin %> help proxmox vm create', '<%= config.bin %> help exit-codes']
-  static override summary = 'Explain a command or a topic.'
+  static override summary = 'Show help for a command or topic.'
 
   override async run(): Promise<{topic: string}> {
     const {args} = await this.parse(Help)

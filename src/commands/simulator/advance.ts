@@ -6,16 +6,20 @@ import {commandInstance} from '../../simulator/instance/instance.js'
 
 export default class SimulatorAdvance extends SimulatorCommand<SimulatorRow> {
   static override args = {
-    duration: Args.string({description: 'Duration, e.g. 90s, 5m or 2h.', ignoreStdin: true, required: true}),
+    duration: Args.string({
+      description: 'How far to advance the clock, e.g. 90s, 5m or 2h.',
+      ignoreStdin: true,
+      required: true,
+    }),
   }
   static override description =
-    'Everything that is due until then happens now: tasks finish, tickets expire, nodes time out. With --speed stepped, this is the only way for time to pass.'
+    'Everything scheduled in the skipped time happens at once: tasks finish, login tickets expire and nodes time out. If the simulator was started with --speed stepped, its clock moves only when you run this command.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> 5m',
     '<%= config.bin %> <%= command.id %> 2h --name test',
   ]
   static override flags = simulatorFlags
-  static override summary = 'Advance the simulated time.'
+  static override summary = 'Advance the simulator clock.'
 
   override async run(): Promise<SimulatorRow> {
     const {args, flags} = await this.parse(SimulatorAdvance)

@@ -5,7 +5,8 @@ import {SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/sim
 import {instanceTokenSecret, resetInstance} from '../../simulator/instance/instance.js'
 
 export default class SimulatorReset extends SimulatorCommand<SimulatorRow> {
-  static override description = 'Discards all changes to the cluster. Address, certificate and process stay the same.'
+  static override description =
+    'Discards all changes to the simulated cluster and reloads its fixture. The simulator keeps running with the same address and certificate.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --fixture recorded',
@@ -13,9 +14,12 @@ export default class SimulatorReset extends SimulatorCommand<SimulatorRow> {
   static override flags = {
     ...simulatorFlags,
     ...confirmFlags,
-    fixture: Flags.string({description: 'Fixture to load instead of the current one.', helpValue: 'NAME|FILE'}),
+    fixture: Flags.string({
+      description: 'Load this fixture (a predefined cluster) instead of the current fixture.',
+      helpValue: 'NAME|FILE',
+    }),
   }
-  static override summary = 'Reset a running simulator to its fixture.'
+  static override summary = 'Reset a running simulator to its initial state.'
 
   override async run(): Promise<SimulatorRow> {
     const {flags} = await this.parse(SimulatorReset)

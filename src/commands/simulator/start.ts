@@ -7,9 +7,10 @@ import {instanceTokenSecret, type InstanceRequest, startInstance} from '../../si
 import type {InstanceRecord} from '../../simulator/instance/instance-files.js'
 
 export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
-  static override description = `Runs in the background, on loopback addresses only. Adds a context with its name, which becomes the current one if there is none.
-
-A stopped simulator continues with its last state; use --fixture for a fresh cluster. After a crash, it always continues.`
+  static override description = [
+    'The simulator runs in the background and listens only on loopback addresses. The command adds a context named after the simulator. If you have no current context, the new context becomes the current one.',
+    'A stopped simulator resumes with its previous state. To start with a fresh cluster, use --fixture. A simulator that crashed always resumes with its previous state.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --name test --fixture recorded --speed instant --json',
@@ -17,30 +18,30 @@ A stopped simulator continues with its last state; use --fixture for a fresh clu
   static override flags = {
     ...simulatorFlags,
     port: countFlag({
-      description: 'Port of the first node; 0 uses a free one, or that of the last run.',
+      description: 'Port of the first node. Use 0 to reuse the previous port or pick a free port.',
       max: 65_535,
       min: 0,
     }),
     fixture: Flags.string({
       description:
-        'Contents of the cluster: demo (three nodes with guests), empty, recorded, recorded-offline-nodes, recorded-cluster, or a JSON file. Default: demo.',
+        'Predefined cluster to load: demo (three nodes with guests), empty, recorded, recorded-offline-nodes, recorded-cluster, or the path of a JSON file. Default: demo.',
       helpValue: 'NAME|FILE',
     }),
     'pve-version': Flags.option({options: ['8.4', '9.2'] as const})({
-      description: 'Proxmox VE version. Default: 8.4.',
+      description: 'Proxmox VE version to simulate. Default: 8.4.',
     }),
     speed: speedFlag({
       description:
-        'Speed relative to real time, instant, or stepped (time passes only with `simulator advance`). Default: 1.',
+        'Speed of the simulator clock: a multiple of real time, instant, or stepped. A stepped clock moves only with `simulator advance`. Default: 1.',
     }),
     offline: Flags.string({
-      description: 'Node that is offline; repeatable.',
+      description: 'Start with this node offline. Can be repeated.',
       helpValue: 'NODE',
       multiple: true,
       multipleNonGreedy: true,
     }),
-    foreground: Flags.boolean({description: 'Run in the foreground until Ctrl-C.'}),
-    'no-context': Flags.boolean({description: 'Do not add a context.'}),
+    foreground: Flags.boolean({description: 'Run in the foreground until you press Ctrl-C.'}),
+    'no-context': Flags.boolean({description: 'Do not add a context for the simulator.'}),
   }
   static override summary = 'Start a simulated Proxmox VE cluster.'
 

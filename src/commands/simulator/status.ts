@@ -3,7 +3,7 @@ import {failure} from '../../domain/failure.js'
 import {instanceStatus} from '../../simulator/instance/instance.js'
 
 export default class SimulatorStatus extends SimulatorCommand<SimulatorRow> {
-  static override description = 'To continue after a crash, start the simulator again.'
+  static override description = 'If the simulator has crashed, run `homelab simulator start` to resume it.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --name test --json',

@@ -11,14 +11,15 @@ interface Stopped {
 }
 
 export default class SimulatorStop extends SimulatorCommand<Stopped> {
-  static override description = 'Removes its context, but keeps the cluster for the next start unless you use --purge.'
+  static override description =
+    'Stops the simulator and removes its context. The simulated cluster is kept for the next start, unless you use --purge.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --name test --purge',
   ]
   static override flags = {
     ...simulatorFlags,
-    purge: Flags.boolean({default: false, description: 'Also delete its cluster and certificate.'}),
+    purge: Flags.boolean({default: false, description: 'Also delete the simulated cluster and its certificate.'}),
   }
   static override summary = 'Stop a simulator.'
 

@@ -1,6 +1,6 @@
 import type {EntryKind, Values} from './kind.js'
 
-const comment = {api: 'comment', flag: 'Comment.'} as const
+const comment = {api: 'comment', flag: 'Free-text comment.'} as const
 const enabled = {api: 'enable', type: 'flag'} as const
 const expiresAt = {api: 'expire', type: 'time'} as const
 
@@ -8,19 +8,24 @@ const expiresAt = {api: 'expire', type: 'time'} as const
 
 export const USER: EntryKind = {
   noun: 'user',
+  idDescription: 'User ID as NAME@REALM, e.g. ann@pve.',
   topic: 'user',
   path: '/access/users',
   list: {path: '/access/users', parameters: {full: '1'}},
   id: 'userid',
   example: 'ann@pve',
   fields: {
-    email: {api: 'email', flag: 'E-mail address.'},
+    email: {api: 'email', flag: 'Email address.'},
     firstName: {api: 'firstname', flag: 'First name.', isMinor: true},
     lastName: {api: 'lastname', flag: 'Last name.', isMinor: true},
-    groups: {api: 'groups', type: 'list', flag: 'Groups, separated by commas; replaces all others.'},
+    groups: {
+      api: 'groups',
+      type: 'list',
+      flag: 'Comma-separated groups that the user belongs to. Replaces the current list.',
+    },
     enabled: {...enabled, flag: 'Allow the user to log in.'},
-    expiresAt: {...expiresAt, flag: 'Last day, e.g. 2027-01-31.'},
-    password: {api: 'password', type: 'secret', flag: 'Password.', isFixed: true},
+    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of that day.'},
+    password: {api: 'password', type: 'secret', flag: 'the password', isFixed: true},
     comment,
   },
   loss: 'API tokens and permissions of the user are deleted too.',
@@ -38,12 +43,17 @@ export const GROUP: EntryKind = {
 
 export const ROLE: EntryKind = {
   noun: 'role',
+  about: 'A role is a named set of privileges. To grant a role, use `homelab proxmox acl add`.',
   topic: 'role',
   path: '/access/roles',
   id: 'roleid',
   example: 'Operator',
   fields: {
-    privileges: {api: 'privs', type: 'list', flag: 'Privileges, e.g. VM.Audit,VM.PowerMgmt; replaces all others.'},
+    privileges: {
+      api: 'privs',
+      type: 'list',
+      flag: 'Comma-separated privileges, e.g. VM.Audit,VM.PowerMgmt. Replaces the current list.',
+    },
     isBuiltIn: {api: 'special', type: 'flag'},
   },
   loss: 'Users and tokens lose the permissions that they have through it.',
@@ -51,6 +61,9 @@ export const ROLE: EntryKind = {
 
 export const TOKEN: EntryKind = {
   noun: 'API token',
+  about:
+    'The token secret is shown only once. By default, a new token has no permissions until you grant it a role with `homelab proxmox acl add`.',
+  idDescription: 'Token ID as USER@REALM!NAME, e.g. ann@pve!scripts.',
   topic: 'token',
   path: '/access/users/{userid}/token',
   entryPath: '/access/users/{userid}/token/{tokenid}',
@@ -76,9 +89,9 @@ export const TOKEN: EntryKind = {
     privilegeSeparation: {
       api: 'privsep',
       type: 'flag',
-      flag: 'Give the token only permissions granted to itself (default), not all of its user.',
+      flag: 'Limit the token to the permissions granted to the token itself. Enabled by default. When disabled, the token has all the permissions of its user.',
     },
-    expiresAt: {...expiresAt, flag: 'Last day, e.g. 2027-01-31.'},
+    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of that day.'},
     comment,
   },
   reveals: 'value',
@@ -87,36 +100,52 @@ export const TOKEN: EntryKind = {
 
 export const REALM: EntryKind = {
   noun: 'realm',
+  about: 'A realm lets users log in through LDAP, Active Directory or OpenID Connect.',
   topic: 'realm',
   path: '/access/domains',
   id: 'realm',
   example: 'ldap.example',
   sample: '--type ldap --server ldap.example.org --base-dn dc=example,dc=org --user-attribute uid',
   fields: {
-    type: {api: 'type', flag: 'Type.', isFixed: true, isRequired: true, choices: ['ad', 'ldap', 'openid']},
+    type: {api: 'type', flag: 'Realm type.', isFixed: true, isRequired: true, choices: ['ad', 'ldap', 'openid']},
     comment,
-    default: {api: 'default', type: 'flag', flag: 'Select the realm on the login page.'},
-    server: {api: 'server1', flag: 'LDAP: host name or address.', isMinor: true},
-    secondServer: {api: 'server2', flag: 'LDAP: server to use if the first one does not answer.', isMinor: true},
-    port: {api: 'port', type: 'number', flag: 'LDAP: port.', isMinor: true},
-    mode: {api: 'mode', flag: 'LDAP: ldap, ldaps or ldap+starttls.', isMinor: true},
-    verify: {api: 'verify', type: 'flag', flag: "LDAP: check the server's certificate.", isMinor: true},
-    domain: {api: 'domain', flag: 'Active Directory: domain.', isMinor: true},
-    baseDn: {api: 'base_dn', flag: 'LDAP: where the users are, e.g. dc=example,dc=org.', isMinor: true},
-    userAttribute: {api: 'user_attr', flag: 'LDAP: attribute with the user name, e.g. uid.', isMinor: true},
-    bindDn: {api: 'bind_dn', flag: 'LDAP: user to log in as for searches.', isMinor: true},
-    password: {api: 'password', type: 'secret', flag: 'LDAP: password of the user for searches.'},
-    issuerUrl: {api: 'issuer-url', flag: 'OpenID: address of the provider.', isMinor: true},
-    clientId: {api: 'client-id', flag: 'OpenID: client ID.', isMinor: true},
-    clientKey: {api: 'client-key', type: 'secret', flag: 'OpenID: client key.'},
-    createUsers: {api: 'autocreate', type: 'flag', flag: 'OpenID: create users at their first login.', isMinor: true},
-    usernameClaim: {api: 'username-claim', flag: 'OpenID: claim with the user name.', isFixed: true, isMinor: true},
+    default: {api: 'default', type: 'flag', flag: 'Make this realm the default on the login page.'},
+    server: {api: 'server1', flag: 'Host name or IP address of the LDAP server.', isMinor: true},
+    secondServer: {
+      api: 'server2',
+      flag: 'Fallback LDAP server, used when the first server is unreachable.',
+      isMinor: true,
+    },
+    port: {api: 'port', type: 'number', flag: 'Port of the LDAP server.', isMinor: true},
+    mode: {api: 'mode', flag: 'LDAP connection mode: ldap, ldaps or ldap+starttls.', isMinor: true},
+    verify: {api: 'verify', type: 'flag', flag: 'Verify the TLS certificate of the LDAP server.', isMinor: true},
+    domain: {api: 'domain', flag: 'Active Directory domain.', isMinor: true},
+    baseDn: {api: 'base_dn', flag: 'LDAP base DN to search for users, e.g. dc=example,dc=org.', isMinor: true},
+    userAttribute: {api: 'user_attr', flag: 'LDAP attribute that holds the user name, e.g. uid.', isMinor: true},
+    bindDn: {api: 'bind_dn', flag: 'LDAP bind DN, the account used to search the directory.', isMinor: true},
+    password: {api: 'password', type: 'secret', flag: 'the LDAP bind password'},
+    issuerUrl: {api: 'issuer-url', flag: 'Issuer URL of the OpenID provider.', isMinor: true},
+    clientId: {api: 'client-id', flag: 'OpenID client ID.', isMinor: true},
+    clientKey: {api: 'client-key', type: 'secret', flag: 'the OpenID client key'},
+    createUsers: {
+      api: 'autocreate',
+      type: 'flag',
+      flag: 'Create OpenID users automatically on their first login.',
+      isMinor: true,
+    },
+    usernameClaim: {
+      api: 'username-claim',
+      flag: 'OpenID claim that holds the user name.',
+      isFixed: true,
+      isMinor: true,
+    },
   },
   loss: 'Users of the realm can no longer log in.',
 }
 
 export const POOL: EntryKind = {
   noun: 'pool',
+  about: 'A resource pool groups guests and storages, so that you can grant permissions on all of them at once.',
   topic: 'pool',
   path: '/pools',
   // Only a parameter can name a pool within another one.

@@ -1,12 +1,13 @@
 import type {EntryKind} from './kind.js'
 
-const comment = {api: 'comment', flag: 'Comment.'} as const
-const description = {api: 'description', flag: 'Comment.'} as const
+const comment = {api: 'comment', flag: 'Free-text comment.'} as const
+const description = {api: 'description', flag: 'Free-text comment.'} as const
 
 /** Cluster-wide settings, except access and networks. */
 
 export const METRIC_SERVER: EntryKind = {
   noun: 'metric server',
+  about: 'A metric server is an external service, such as InfluxDB, to which Proxmox VE sends usage statistics.',
   topic: 'metric-server',
   path: '/cluster/metrics/server',
   isNamedByPath: true,
@@ -16,29 +17,31 @@ export const METRIC_SERVER: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Type; opentelemetry from Proxmox VE 9.',
+      flag: 'Metric server type. OpenTelemetry requires Proxmox VE 9.',
       choices: ['graphite', 'influxdb', 'opentelemetry'],
       isFixed: true,
       isRequired: true,
     },
-    server: {api: 'server', isRepeated: true, isRequired: true, flag: 'Host name or address.'},
-    port: {api: 'port', isRepeated: true, isRequired: true, type: 'number', flag: 'Port.'},
-    enabled: {api: 'disable', type: 'inverse', flag: 'Send metrics.'},
+    server: {api: 'server', isRepeated: true, isRequired: true, flag: 'Host name or IP address of the metric server.'},
+    port: {api: 'port', isRepeated: true, isRequired: true, type: 'number', flag: 'Port of the metric server.'},
+    enabled: {api: 'disable', type: 'inverse', flag: 'Enable sending metrics to this server.'},
   },
 }
 
 export const REPLICATION: EntryKind = {
   noun: 'replication job',
+  about: 'A replication job copies the disks of a guest to another node on a schedule.',
+  idDescription: 'Job ID as VMID-NUMBER, e.g. 100-0.',
   topic: 'replication',
   path: '/cluster/replication',
   id: 'id',
   example: '100-0',
   constant: {type: 'local'},
   fields: {
-    target: {api: 'target', flag: 'Node that gets the copies.', isFixed: true, isRequired: true},
-    schedule: {api: 'schedule', flag: 'When, e.g. */15 for every 15 minutes.'},
+    target: {api: 'target', flag: 'Node to replicate the guest to.', isFixed: true, isRequired: true},
+    schedule: {api: 'schedule', flag: 'Replication schedule, e.g. */15 for every 15 minutes.'},
     rateMegabytes: {api: 'rate', type: 'number', flag: 'Bandwidth limit in MB/s.', isMinor: true},
-    enabled: {api: 'disable', type: 'inverse', flag: 'Enable the job.'},
+    enabled: {api: 'disable', type: 'inverse', flag: 'Enable the replication job.'},
     comment,
   },
   loss: 'The copies on the other node are deleted.',
@@ -53,6 +56,8 @@ const mapping = {
 export const PCI_MAPPING: EntryKind = {
   ...mapping,
   noun: 'PCI mapping',
+  about:
+    'A PCI mapping gives a PCI device one name across the cluster. Pass --map once for each node that has the device.',
   topic: 'mapping pci',
   path: '/cluster/mapping/pci',
   example: 'gpu',
@@ -63,13 +68,18 @@ export const PCI_MAPPING: EntryKind = {
       type: 'texts',
       isRepeated: true,
       isRequired: true,
-      flag: 'Device: node=NODE,path=ADDRESS,id=VENDOR:DEVICE; one for each node.',
+      flag: 'PCI device on one node, as node=NODE,path=ADDRESS,id=VENDOR:DEVICE.',
     },
-    mediated: {api: 'mdev', type: 'flag', flag: 'The device can be divided (vGPU).', isMinor: true},
+    mediated: {
+      api: 'mdev',
+      type: 'flag',
+      flag: 'Allow the device to be split into mediated devices, such as vGPUs.',
+      isMinor: true,
+    },
     liveMigration: {
       api: 'live-migration-capable',
       type: 'flag',
-      flag: 'Running guests can be migrated with the device.',
+      flag: 'Mark the device as capable of live migration.',
       isMinor: true,
     },
     comment: description,
@@ -79,6 +89,8 @@ export const PCI_MAPPING: EntryKind = {
 export const USB_MAPPING: EntryKind = {
   ...mapping,
   noun: 'USB mapping',
+  about:
+    'A USB mapping gives a USB device one name across the cluster. Pass --map once for each node that has the device.',
   topic: 'mapping usb',
   path: '/cluster/mapping/usb',
   example: 'zigbee',
@@ -89,7 +101,7 @@ export const USB_MAPPING: EntryKind = {
       type: 'texts',
       isRepeated: true,
       isRequired: true,
-      flag: 'Device: node=NODE,id=VENDOR:DEVICE[,path=PORT]; one for each node.',
+      flag: 'USB device on one node, as node=NODE,id=VENDOR:DEVICE[,path=PORT].',
     },
     comment: description,
   },
@@ -98,6 +110,8 @@ export const USB_MAPPING: EntryKind = {
 export const DIRECTORY_MAPPING: EntryKind = {
   ...mapping,
   noun: 'directory mapping',
+  about:
+    'A directory mapping names a directory on the nodes that can be shared with VMs. Pass --map once for each node that has the directory.',
   topic: 'mapping dir',
   path: '/cluster/mapping/dir',
   since: '8.4',
@@ -109,7 +123,7 @@ export const DIRECTORY_MAPPING: EntryKind = {
       type: 'texts',
       isRepeated: true,
       isRequired: true,
-      flag: 'Directory: node=NODE,path=PATH; one for each node.',
+      flag: 'Directory on one node, as node=NODE,path=PATH.',
     },
     comment: description,
   },
@@ -117,6 +131,8 @@ export const DIRECTORY_MAPPING: EntryKind = {
 
 export const NOTIFICATION_TARGET: EntryKind = {
   noun: 'notification target',
+  about:
+    'A notification target is an email address, Gotify server or webhook to which Proxmox VE can send notifications.',
   topic: 'notification target',
   path: '/cluster/notifications/endpoints/{type}',
   list: {path: '/cluster/notifications/targets'},
@@ -127,32 +143,47 @@ export const NOTIFICATION_TARGET: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Type.',
+      flag: 'Notification target type.',
       choices: ['gotify', 'sendmail', 'smtp', 'webhook'],
       isFixed: true,
       isRequired: true,
     },
-    enabled: {api: 'disable', type: 'inverse', flag: 'Send notifications.'},
+    enabled: {api: 'disable', type: 'inverse', flag: 'Enable the notification target.'},
     origin: {api: 'origin', isMinor: true},
-    server: {api: 'server', flag: 'Gotify: address. SMTP: host name.', isMinor: true},
-    token: {api: 'token', type: 'secret', flag: 'Gotify: token of the application.'},
-    to: {api: 'mailto', type: 'texts', flag: 'Mail: address of a recipient.', isMinor: true},
+    server: {api: 'server', flag: 'URL of the Gotify server, or host name of the SMTP server.', isMinor: true},
+    token: {api: 'token', type: 'secret', flag: 'the Gotify application token'},
+    to: {api: 'mailto', type: 'texts', flag: 'Email address of a recipient.', isMinor: true},
     toUser: {
       api: 'mailto-user',
       type: 'texts',
-      flag: 'Mail: user whose address is used, e.g. root@pam.',
+      flag: 'Proxmox VE user to send email to, e.g. root@pam.',
       isMinor: true,
     },
-    from: {api: 'from-address', flag: 'Mail: address of the sender.', isMinor: true},
-    author: {api: 'author', flag: 'Mail: name of the sender.', isMinor: true},
-    mode: {api: 'mode', flag: 'SMTP: encryption.', choices: ['insecure', 'starttls', 'tls'], isMinor: true},
-    port: {api: 'port', type: 'number', flag: 'SMTP: port.', isMinor: true},
-    username: {api: 'username', flag: 'SMTP: user name.', isMinor: true},
-    password: {api: 'password', type: 'secret', flag: 'SMTP: password.'},
-    url: {api: 'url', flag: 'Webhook: address.', isMinor: true},
-    method: {api: 'method', flag: 'Webhook: method.', choices: ['post', 'put', 'get'], isMinor: true},
-    header: {api: 'header', type: 'texts', flag: 'Webhook: name=NAME,value=BASE64.', isMinor: true},
-    body: {api: 'body', flag: 'Webhook: template of the body, in base64.', isMinor: true},
+    from: {api: 'from-address', flag: 'Email address of the sender.', isMinor: true},
+    author: {api: 'author', flag: 'Sender name shown in emails.', isMinor: true},
+    mode: {
+      api: 'mode',
+      flag: 'Encryption mode of the SMTP connection.',
+      choices: ['insecure', 'starttls', 'tls'],
+      isMinor: true,
+    },
+    port: {api: 'port', type: 'number', flag: 'Port of the SMTP server.', isMinor: true},
+    username: {api: 'username', flag: 'SMTP user name.', isMinor: true},
+    password: {api: 'password', type: 'secret', flag: 'the SMTP password'},
+    url: {api: 'url', flag: 'Webhook URL.', isMinor: true},
+    method: {
+      api: 'method',
+      flag: 'HTTP method of the webhook request.',
+      choices: ['post', 'put', 'get'],
+      isMinor: true,
+    },
+    header: {
+      api: 'header',
+      type: 'texts',
+      flag: 'HTTP header of the webhook request, as name=NAME,value=BASE64.',
+      isMinor: true,
+    },
+    body: {api: 'body', flag: 'Base64-encoded template for the body of the webhook request.', isMinor: true},
     comment,
   },
   loss: 'Notifications to this target stop.',
@@ -160,6 +191,7 @@ export const NOTIFICATION_TARGET: EntryKind = {
 
 export const NOTIFICATION_MATCHER: EntryKind = {
   noun: 'notification matcher',
+  about: 'A notification matcher selects notifications and routes them to notification targets.',
   topic: 'notification matcher',
   path: '/cluster/notifications/matchers',
   id: 'name',
@@ -167,18 +199,36 @@ export const NOTIFICATION_MATCHER: EntryKind = {
   example: 'failed-backups',
   sample: '--target phone --field exact:type=vzdump --severity error',
   fields: {
-    target: {api: 'target', type: 'texts', flag: 'Target that gets the notifications.'},
-    severity: {api: 'match-severity', type: 'texts', flag: 'Severities, e.g. warning,error.'},
-    field: {api: 'match-field', type: 'texts', flag: 'Condition, e.g. exact:type=vzdump or regex:hostname=^pve.'},
-    calendar: {api: 'match-calendar', type: 'texts', flag: 'Times, e.g. mon..fri 8-17.', isMinor: true},
+    target: {api: 'target', type: 'texts', flag: 'Notification target to send matching notifications to.'},
+    severity: {
+      api: 'match-severity',
+      type: 'texts',
+      flag: 'Match notifications with these severities, e.g. warning,error.',
+    },
+    field: {
+      api: 'match-field',
+      type: 'texts',
+      flag: 'Match notifications by a metadata field, e.g. exact:type=vzdump or regex:hostname=^pve.',
+    },
+    calendar: {
+      api: 'match-calendar',
+      type: 'texts',
+      flag: 'Match notifications sent during these times, e.g. mon..fri 8-17.',
+      isMinor: true,
+    },
     mode: {
       api: 'mode',
-      flag: 'How many conditions have to match. Default: all.',
+      flag: 'Whether a notification must match all conditions or any condition. Default: all.',
       choices: ['all', 'any'],
       isMinor: true,
     },
-    inverted: {api: 'invert-match', type: 'flag', flag: 'Notify when the conditions do not match.', isMinor: true},
-    enabled: {api: 'disable', type: 'inverse', flag: 'Use the matcher.'},
+    inverted: {
+      api: 'invert-match',
+      type: 'flag',
+      flag: 'Select the notifications that do not match the conditions.',
+      isMinor: true,
+    },
+    enabled: {api: 'disable', type: 'inverse', flag: 'Enable the notification matcher.'},
     origin: {api: 'origin', isMinor: true},
     comment,
   },

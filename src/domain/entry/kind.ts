@@ -10,7 +10,7 @@ export interface EntryField {
   /** Name of the field in the API. */
   readonly api: string
   readonly type?: FieldType
-  /** Description of the flag that sets the field; absent for read-only fields. */
+  /** Description of the flag that sets the field; absent for read-only fields. For a secret, a noun phrase: `the password`. */
   readonly flag?: string
   /** True if every change of the entry must include the field. */
   readonly isRepeated?: true
@@ -70,10 +70,14 @@ export interface EntryKind {
   readonly isSingle?: true
   readonly owner?: Owner
   /** The object that an entry belongs to, whose name is the first argument: the VNet of a subnet. */
-  readonly parent?: {readonly name: string; readonly description: string; readonly example: string}
+  readonly parent?: {readonly name: string; readonly noun: string; readonly example: string}
   readonly pending?: Pending
   /** First release that supports this kind of entry. */
   readonly since?: `${number}.${number}`
+  /** Description of the `create` command, which explains what an entry of this kind is for. */
+  readonly about?: string
+  /** Description of the identifier argument, if the identifier is not a plain name. */
+  readonly idDescription?: string
   /** Example of an identifier, for help texts. */
   readonly example: string
   /** Further flags that the example for `create` needs. */

@@ -1,13 +1,14 @@
 import type {EntryKind} from './kind.js'
 
-const comment = {api: 'comment', flag: 'Comment.'} as const
+const comment = {api: 'comment', flag: 'Free-text comment.'} as const
 const logLevel = (api: string, of: string) =>
-  ({api, flag: `Log ${of}: nolog, info, warning, err …`, isMinor: true}) as const
+  ({api, flag: `Log level for ${of}, e.g. nolog, info, warning or err.`, isMinor: true}) as const
 
 /** Networks and the firewall. */
 
 export const INTERFACE: EntryKind = {
   noun: 'network interface',
+  about: 'Network changes stay pending until you run `homelab proxmox network apply` or pass --apply.',
   topic: 'network',
   path: '/nodes/{node}/network',
   owner: 'node',
@@ -19,33 +20,42 @@ export const INTERFACE: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Type.',
+      flag: 'Interface type.',
       choices: ['bridge', 'bond', 'vlan', 'eth', 'alias', 'OVSBridge', 'OVSBond', 'OVSPort', 'OVSIntPort'],
       isRepeated: true,
       isFixed: true,
       isRequired: true,
     },
     active: {api: 'active', type: 'flag'},
-    autostart: {api: 'autostart', type: 'flag', flag: 'Start the interface with the node (default).'},
-    address: {api: 'cidr', flag: 'IPv4 address with its prefix, e.g. 192.0.2.10/24.', isRepeated: true},
+    autostart: {
+      api: 'autostart',
+      type: 'flag',
+      flag: 'Bring up the interface when the node boots. Enabled by default.',
+    },
+    address: {api: 'cidr', flag: 'IPv4 address in CIDR notation, e.g. 192.0.2.10/24.', isRepeated: true},
     gateway: {api: 'gateway', flag: 'IPv4 gateway.'},
-    address6: {api: 'cidr6', flag: 'IPv6 address with its prefix.', isRepeated: true, isMinor: true},
+    address6: {api: 'cidr6', flag: 'IPv6 address in CIDR notation.', isRepeated: true, isMinor: true},
     gateway6: {api: 'gateway6', flag: 'IPv6 gateway.', isMinor: true},
-    ports: {api: 'bridge_ports', flag: 'Bridge: its ports, e.g. "eno1 eno2".'},
-    vlanAware: {api: 'bridge_vlan_aware', type: 'flag', flag: 'Bridge: guests can use VLAN tags.'},
-    vlans: {api: 'bridge_vids', flag: 'Bridge: VLANs, e.g. "2-4094".', isMinor: true},
-    members: {api: 'slaves', flag: 'Bond: its interfaces, e.g. "eno1 eno2".', isMinor: true},
-    bondMode: {api: 'bond_mode', flag: 'Bond: active-backup, 802.3ad …', isMinor: true},
-    vlanId: {api: 'vlan-id', type: 'number', flag: 'VLAN: its tag.', isMinor: true},
-    vlanDevice: {api: 'vlan-raw-device', flag: 'VLAN: the interface it uses.', isMinor: true},
-    mtu: {api: 'mtu', type: 'number', flag: 'Largest packet in bytes.', isMinor: true},
-    comment: {api: 'comments', flag: 'Comment.'},
+    ports: {api: 'bridge_ports', flag: 'Interfaces to attach to the bridge, e.g. "eno1 eno2".'},
+    vlanAware: {
+      api: 'bridge_vlan_aware',
+      type: 'flag',
+      flag: 'Make the bridge VLAN-aware, so that guests can use VLAN tags.',
+    },
+    vlans: {api: 'bridge_vids', flag: 'VLAN IDs allowed on the bridge, e.g. "2-4094".', isMinor: true},
+    members: {api: 'slaves', flag: 'Interfaces to combine into the bond, e.g. "eno1 eno2".', isMinor: true},
+    bondMode: {api: 'bond_mode', flag: 'Bonding mode, e.g. active-backup or 802.3ad.', isMinor: true},
+    vlanId: {api: 'vlan-id', type: 'number', flag: 'VLAN tag of a VLAN interface.', isMinor: true},
+    vlanDevice: {api: 'vlan-raw-device', flag: 'Parent interface of a VLAN interface.', isMinor: true},
+    mtu: {api: 'mtu', type: 'number', flag: 'Maximum transmission unit (MTU) in bytes.', isMinor: true},
+    comment: {api: 'comments', flag: 'Free-text comment.'},
   },
   loss: 'Guests that use it lose their connection.',
 }
 
 export const ZONE: EntryKind = {
   noun: 'SDN zone',
+  about: 'An SDN zone groups virtual networks (VNets) and defines how their traffic travels between nodes.',
   topic: 'sdn zone',
   path: '/cluster/sdn/zones',
   pending: 'sdn',
@@ -55,26 +65,27 @@ export const ZONE: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Type.',
+      flag: 'Zone type.',
       choices: ['simple', 'vlan', 'qinq', 'vxlan', 'evpn'],
       isFixed: true,
       isRequired: true,
     },
-    bridge: {api: 'bridge', flag: 'VLAN and QinQ: bridge of the nodes.'},
-    tag: {api: 'tag', type: 'number', flag: 'QinQ: VLAN tag of the zone.', isMinor: true},
-    peers: {api: 'peers', flag: 'VXLAN: addresses of the nodes, separated by commas.', isMinor: true},
-    controller: {api: 'controller', flag: 'EVPN: controller.', isMinor: true},
-    vrfVxlan: {api: 'vrf-vxlan', type: 'number', flag: 'EVPN: VXLAN tag of the zone.', isMinor: true},
-    nodes: {api: 'nodes', type: 'list', flag: 'Nodes that have the zone, separated by commas; default: all.'},
-    ipam: {api: 'ipam', flag: 'Address management, e.g. pve.'},
-    dhcp: {api: 'dhcp', flag: 'Simple: DHCP server, e.g. dnsmasq.'},
-    mtu: {api: 'mtu', type: 'number', flag: 'Largest packet in bytes.', isMinor: true},
+    bridge: {api: 'bridge', flag: 'Bridge that a VLAN or QinQ zone uses on each node.'},
+    tag: {api: 'tag', type: 'number', flag: 'Service VLAN tag of a QinQ zone.', isMinor: true},
+    peers: {api: 'peers', flag: 'Comma-separated IP addresses of the nodes in a VXLAN zone.', isMinor: true},
+    controller: {api: 'controller', flag: 'Controller of an EVPN zone.', isMinor: true},
+    vrfVxlan: {api: 'vrf-vxlan', type: 'number', flag: 'VXLAN ID used for routing in an EVPN zone.', isMinor: true},
+    nodes: {api: 'nodes', type: 'list', flag: 'Comma-separated nodes to deploy the zone on. Default: all nodes.'},
+    ipam: {api: 'ipam', flag: 'IP address management (IPAM) backend, e.g. pve.'},
+    dhcp: {api: 'dhcp', flag: 'DHCP server for a zone of type simple, e.g. dnsmasq.'},
+    mtu: {api: 'mtu', type: 'number', flag: 'Maximum transmission unit (MTU) in bytes.', isMinor: true},
     state: {api: 'state', isMinor: true},
   },
 }
 
 export const VNET: EntryKind = {
   noun: 'VNet',
+  about: 'A VNet is a virtual network in an SDN zone. Guests connect to a VNet in the same way as to a bridge.',
   topic: 'sdn vnet',
   path: '/cluster/sdn/vnets',
   pending: 'sdn',
@@ -82,36 +93,42 @@ export const VNET: EntryKind = {
   example: 'guests',
   sample: '--zone office --tag 20',
   fields: {
-    zone: {api: 'zone', flag: 'SDN zone.', isRepeated: true, isRequired: true},
+    zone: {api: 'zone', flag: 'SDN zone that the VNet belongs to.', isRepeated: true, isRequired: true},
     tag: {api: 'tag', type: 'number', flag: 'VLAN or VXLAN tag.', isRepeated: true},
-    vlanAware: {api: 'vlanaware', type: 'flag', flag: 'Guests can use VLAN tags.'},
-    isolated: {api: 'isolate-ports', type: 'flag', flag: 'Guests cannot reach each other.'},
-    comment: {api: 'alias', flag: 'Comment.'},
+    vlanAware: {api: 'vlanaware', type: 'flag', flag: 'Allow guests to use VLAN tags inside the VNet.'},
+    isolated: {api: 'isolate-ports', type: 'flag', flag: 'Prevent guests on the VNet from reaching each other.'},
+    comment: {api: 'alias', flag: 'Free-text comment.'},
   },
   loss: 'Guests that use it lose their connection.',
 }
 
 export const SUBNET: EntryKind = {
   noun: 'subnet',
+  idDescription: 'Subnet in CIDR notation, e.g. 192.0.2.0/24.',
   topic: 'sdn subnet',
   path: '/cluster/sdn/vnets/{vnet}/subnets',
   pending: 'sdn',
-  parent: {name: 'vnet', description: 'Name of the VNet.', example: 'guests'},
+  parent: {name: 'vnet', noun: 'VNet', example: 'guests'},
   id: 'subnet',
   alias: 'cidr',
   constant: {type: 'subnet'},
   example: '192.0.2.0/24',
   fields: {
     cidr: {api: 'cidr'},
-    gateway: {api: 'gateway', flag: 'Gateway.'},
-    snat: {api: 'snat', type: 'flag', flag: 'Hide the guests behind the address of the node.'},
-    dhcpRange: {api: 'dhcp-range', type: 'texts', flag: 'start-address=IP,end-address=IP.'},
+    gateway: {api: 'gateway', flag: 'Gateway address of the subnet.'},
+    snat: {
+      api: 'snat',
+      type: 'flag',
+      flag: "Enable source NAT, so that outgoing guest traffic uses the node's IP address.",
+    },
+    dhcpRange: {api: 'dhcp-range', type: 'texts', flag: 'DHCP range, as start-address=IP,end-address=IP.'},
     dnsServer: {api: 'dhcp-dns-server', flag: 'DNS server for DHCP clients.', isMinor: true},
   },
 }
 
 export const RULE: EntryKind = {
   noun: 'firewall rule',
+  idDescription: 'Position of the rule, as shown by `homelab proxmox firewall rule list`.',
   topic: 'firewall rule',
   path: '',
   owner: 'firewall-rules',
@@ -124,26 +141,31 @@ export const RULE: EntryKind = {
   fields: {
     direction: {
       api: 'type',
-      flag: 'Direction; group uses a security group.',
+      flag: 'Traffic direction. Use group to insert the rules of a security group.',
       choices: ['in', 'out', 'forward', 'group'],
       isRequired: true,
     },
-    action: {api: 'action', flag: 'ACCEPT, DROP, REJECT, or the name of a security group.', isRequired: true},
-    macro: {api: 'macro', flag: 'Service that Proxmox VE knows, e.g. HTTPS.'},
-    protocol: {api: 'proto', flag: 'Protocol, e.g. tcp.'},
-    port: {api: 'dport', flag: 'Ports of the destination, e.g. 80,443 or 8000:8010.'},
-    sourcePort: {api: 'sport', flag: 'Ports of the source.', isMinor: true},
-    source: {api: 'source', flag: 'Address, network, alias or +IPSET of the source.'},
-    destination: {api: 'dest', flag: 'Address, network, alias or +IPSET of the destination.'},
+    action: {
+      api: 'action',
+      flag: 'Action for matching traffic: ACCEPT, DROP, REJECT, or the name of a security group.',
+      isRequired: true,
+    },
+    macro: {api: 'macro', flag: 'Predefined Proxmox VE firewall macro, e.g. HTTPS.'},
+    protocol: {api: 'proto', flag: 'IP protocol, e.g. tcp.'},
+    port: {api: 'dport', flag: 'Destination ports, e.g. 80,443 or 8000:8010.'},
+    sourcePort: {api: 'sport', flag: 'Source ports.', isMinor: true},
+    source: {api: 'source', flag: 'Source IP address, network, alias or IP set (+NAME).'},
+    destination: {api: 'dest', flag: 'Destination IP address, network, alias or IP set (+NAME).'},
     interface: {api: 'iface', flag: 'Network interface, e.g. net0.', isMinor: true},
-    log: logLevel('log', 'the packets'),
-    enabled: {api: 'enable', type: 'flag', flag: 'Use the rule.'},
+    log: logLevel('log', 'packets that match the rule'),
+    enabled: {api: 'enable', type: 'flag', flag: 'Enable the firewall rule.'},
     comment,
   },
 }
 
 export const ALIAS: EntryKind = {
   noun: 'firewall alias',
+  about: 'A firewall alias is a name for an IP address or network that you can use in firewall rules.',
   plural: 'firewall aliases',
   topic: 'firewall alias',
   path: '/aliases',
@@ -151,11 +173,20 @@ export const ALIAS: EntryKind = {
   id: 'name',
   example: 'office',
   sample: '--address 192.0.2.0/24',
-  fields: {address: {api: 'cidr', flag: 'Address or network.', isRepeated: true, isRequired: true}, comment},
+  fields: {
+    address: {
+      api: 'cidr',
+      flag: 'IP address or network that the alias stands for.',
+      isRepeated: true,
+      isRequired: true,
+    },
+    comment,
+  },
 }
 
 export const IP_SET: EntryKind = {
   noun: 'IP set',
+  about: 'An IP set is a named list of IP addresses and networks. Firewall rules refer to an IP set as +NAME.',
   topic: 'firewall ipset',
   path: '/ipset',
   owner: 'firewall',
@@ -166,22 +197,24 @@ export const IP_SET: EntryKind = {
 
 export const IP_SET_MEMBER: EntryKind = {
   noun: 'address',
+  idDescription: 'IP address or network, e.g. 192.0.2.0/24.',
   plural: 'addresses',
   topic: 'firewall ipset',
   path: '/ipset/{name}',
   owner: 'firewall',
-  parent: {name: 'name', description: 'Name of the IP set.', example: 'trusted'},
+  parent: {name: 'name', noun: 'IP set', example: 'trusted'},
   isPart: true,
   id: 'cidr',
   example: '192.0.2.0/24',
   fields: {
-    excluded: {api: 'nomatch', type: 'flag', flag: 'Exclude the address from the set.'},
+    excluded: {api: 'nomatch', type: 'flag', flag: 'Exclude the address from the IP set.'},
     comment,
   },
 }
 
 export const SECURITY_GROUP: EntryKind = {
   noun: 'security group',
+  about: 'A security group is a set of firewall rules that several guests can share.',
   topic: 'firewall group',
   path: '/cluster/firewall/groups',
   id: 'group',
@@ -198,14 +231,29 @@ export const FIREWALL_OPTIONS: EntryKind = {
   id: 'id',
   example: '',
   fields: {
-    enabled: {api: 'enable', type: 'flag', flag: 'Switch the firewall on; guests need that of the cluster too.'},
-    policyIn: {api: 'policy_in', flag: 'What happens to other incoming packets: ACCEPT, REJECT or DROP.'},
-    policyOut: {api: 'policy_out', flag: 'What happens to other outgoing packets: ACCEPT, REJECT or DROP.'},
-    policyForward: {api: 'policy_forward', flag: 'Cluster: what happens to forwarded packets: ACCEPT or DROP.'},
-    dhcp: {api: 'dhcp', type: 'flag', flag: 'Guest: allow DHCP.'},
-    ipFilter: {api: 'ipfilter', type: 'flag', flag: 'Guest: allow only its own addresses.'},
-    macFilter: {api: 'macfilter', type: 'flag', flag: 'Guest: allow only its own MAC address.'},
-    nftables: {api: 'nftables', type: 'flag', flag: 'Node: use the firewall based on nftables.'},
+    enabled: {
+      api: 'enable',
+      type: 'flag',
+      flag: 'Enable the firewall. A guest firewall works only if the cluster firewall is also enabled.',
+    },
+    policyIn: {api: 'policy_in', flag: 'Action for incoming packets that match no rule: ACCEPT, REJECT or DROP.'},
+    policyOut: {api: 'policy_out', flag: 'Action for outgoing packets that match no rule: ACCEPT, REJECT or DROP.'},
+    policyForward: {
+      api: 'policy_forward',
+      flag: 'Action for forwarded packets that match no rule: ACCEPT or DROP (cluster firewall only).',
+    },
+    dhcp: {api: 'dhcp', type: 'flag', flag: 'Allow DHCP traffic (guest firewall only).'},
+    ipFilter: {
+      api: 'ipfilter',
+      type: 'flag',
+      flag: 'Block packets that a guest sends from IP addresses other than its own (guest firewall only).',
+    },
+    macFilter: {
+      api: 'macfilter',
+      type: 'flag',
+      flag: 'Block packets that a guest sends from MAC addresses other than its own (guest firewall only).',
+    },
+    nftables: {api: 'nftables', type: 'flag', flag: 'Use the nftables-based firewall (node firewall only).'},
     logIn: logLevel('log_level_in', 'incoming packets'),
     logOut: logLevel('log_level_out', 'outgoing packets'),
   },

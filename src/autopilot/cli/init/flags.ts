@@ -3,23 +3,23 @@ import {textFlag, textsFlag} from '../../../cli/flags.js'
 
 /** The flags that answer the questions of `autopilot init`. */
 export const answerFlags = {
-  except: textsFlag('Guest to leave out: a name, a VMID, or a selector such as tag=test.', 'GUEST'),
-  storage: textFlag('Proxmox storage for backups of guests; by default the best one.', 'STORAGE'),
-  root: textFlag('Folder on this computer for backups of files.', 'DIR'),
+  except: textsFlag('Exclude a guest by name, VMID or selector, e.g. tag=test. Can be repeated.', 'GUEST'),
+  storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
+  root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
   notify: Flags.option({
-    description: 'How to hear of problems: with the app ntfy on the phone, or by email.',
+    description: 'How to receive alerts: on your phone with the ntfy app, or by email.',
     options: ['phone', 'mail'] as const,
   })(),
-  'mail-to': textFlag('Email address for messages.', 'ADDRESS'),
-  'mail-server': textFlag('Mail server that sends them, with a port other than 587: smtp.example.org:465.', 'SERVER'),
-  'mail-user': textFlag('User at the mail server; by default the email address.', 'USER'),
-  'mail-password-file': textFlag('File with the password of this user.', 'FILE'),
+  'mail-to': textFlag('Email address to send alerts to.', 'ADDRESS'),
+  'mail-server': textFlag('SMTP server for email alerts, as HOST or HOST:PORT. The default port is 587.', 'SERVER'),
+  'mail-user': textFlag('SMTP user name. Default: the --mail-to address.', 'USER'),
+  'mail-password-file': textFlag('Read the SMTP password from this file.', 'FILE'),
   updates: Flags.option({
-    description: 'Look for updates of containers, or also install them at night.',
+    description: 'Report available container updates (report), or install them at night (apply).',
     options: ['report', 'apply'] as const,
   })(),
   'copy-to': textFlag(
-    'Another place for all backups: a folder, a storage of the cluster, or a repository of restic, e.g. sftp:me@example.org:/homelab.',
+    'Copy all backups to a second destination: a folder, a Proxmox VE storage or a restic repository, e.g. sftp:me@example.org:/homelab.',
     'PLACE',
   ),
 }

@@ -6,9 +6,11 @@ import {CopyRuns} from '../../../autopilot/copies/runs.js'
 import {textFlag} from '../../../cli/flags.js'
 
 export default class AutopilotBackupCopy extends AutopilotCommand {
-  static override summary = 'Copy the newest backups of services to further places, and check the copies.'
-  static override description =
-    'The places are those of backup.copies in the autopilot file. What is there already is only checked. Old copies are deleted by the retention of their place.'
+  static override summary = 'Copy the latest backups to additional destinations.'
+  static override description = [
+    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each copy is verified. A backup that is already at the destination is verified but not copied again.',
+    'Old copies are deleted according to the retention policy of each destination.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> photos --to cloud',
@@ -17,9 +19,10 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   static override strict = false
   static override flags = {
     ...runFlags,
-    to: textFlag('Copy only to this place.', 'PLACE'),
+    to: textFlag('Copy only to this destination.', 'PLACE'),
     'accept-changes': Flags.boolean({
-      description: 'Accept an empty folder for copies, and that most copies of a service are deleted.',
+      description:
+        'Allow an empty destination folder, and allow retention to delete more than half of the copies of a service.',
     }),
   }
 

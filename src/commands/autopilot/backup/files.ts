@@ -8,15 +8,21 @@ import {defined} from '../../../domain/defined.js'
 
 export default class AutopilotBackupFiles extends AutopilotCommand {
   static override summary = 'List the files in a backup.'
+  static override description =
+    'Works for file backups and container backups. To see the files in a VM backup, restore the VM under a new name.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos',
     {
-      description: 'Restore one of them',
+      description: 'Restore a single file from the backup',
       command: '<%= config.bin %> autopilot backup restore photos --path trip/2.jpg --to .',
     },
   ]
   static override args = {
-    service: Args.string({description: 'Service with files, or a container.', ignoreStdin: true, required: true}),
+    service: Args.string({
+      description: 'Name of a container or file-based service.',
+      ignoreStdin: true,
+      required: true,
+    }),
   }
   static override flags = {...listFlags, ...backupFlags}
 

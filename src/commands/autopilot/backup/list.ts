@@ -8,7 +8,7 @@ import {copyTargets} from '../../../autopilot/settings/copy.js'
 import {BackupCheck, type FoundBackup} from '../../../autopilot/backup/check.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
-  static override summary = 'List the backups of services, newest first.'
+  static override summary = 'List backups, newest first.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs

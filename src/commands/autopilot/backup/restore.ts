@@ -27,8 +27,12 @@ interface RestoreFlags {
 }
 
 export default class AutopilotBackupRestore extends AutopilotCommand {
-  static override summary = 'Restore a service from its newest verified backup.'
-  static override description = `Files go to an empty folder (--to), a VM or container becomes a copy next to the original, with disconnected NICs. With --in-place, the original is overwritten. A deleted VM or container is restored as it was, with its VMID.`
+  static override summary = 'Restore a service from a backup.'
+  static override description = [
+    'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
+    'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To overwrite the original files or guest, use --in-place.',
+    'A deleted VM or container is restored with its original VMID and settings.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos --to /tmp/photos',
     '<%= config.bin %> <%= command.id %> photos --path trip/2.jpg --to .',
@@ -39,9 +43,12 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     service: Args.string({description: 'Service to restore.', ignoreStdin: true, required: true}),
   }
   static override flags = {
-    to: textFlag('Folder for the files; it is created, or must be empty.', 'DIR'),
-    as: textFlag('Name of the restored VM or container [default: NAME-restored]', 'NAME'),
-    'in-place': Flags.boolean({description: 'Overwrite the original.', exclusive: ['as', 'path', 'to']}),
+    to: textFlag('Folder to restore files to. The folder must be empty or not exist yet.', 'DIR'),
+    as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
+    'in-place': Flags.boolean({
+      description: 'Overwrite the original files, VM or container.',
+      exclusive: ['as', 'path', 'to'],
+    }),
     path: textFlag('Restore only this file or folder.', 'PATH'),
     ...backupFlags,
     ...dryRunFlag,

@@ -8,13 +8,16 @@ import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/run-words.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 
 export default class AutopilotBackupRun extends AutopilotCommand {
-  static override summary = 'Back up services, check the results and delete old backups.'
-  static override description = `A backup counts only when it is verified: its task ended well, the new backup is stored and complete, and none of its parts is empty or much smaller than before. Only then old backups are deleted by the retention of the autopilot file.
-Problems are sent to its notification channels. To continue a run that was interrupted: homelab autopilot resume.`
+  static override summary = 'Back up services and verify the backups.'
+  static override description = [
+    'Backs up each service, then verifies that the new backup is stored and complete. Verification fails if a disk, volume, path or database is empty or much smaller than in earlier backups.',
+    'After a backup is verified, old backups are deleted according to the retention policy. Failures are sent to your notification channels.',
+    'To continue an interrupted backup run, use `homelab autopilot resume`.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud pve1-config',
-    {description: 'Preview', command: '<%= config.bin %> <%= command.id %> --dry-run'},
+    {description: 'Preview the backups without running them', command: '<%= config.bin %> <%= command.id %> --dry-run'},
   ]
   static override args = serviceArgs
   static override strict = false
@@ -22,7 +25,7 @@ Problems are sent to its notification channels. To continue a run that was inter
     ...dryRunFlag,
     ...runFlags,
     'accept-changes': Flags.boolean({
-      description: 'Accept an empty backup folder, and backups that are much smaller than earlier ones.',
+      description: 'Allow an empty backup folder, and accept backups that are much smaller than earlier backups.',
     }),
   }
 

@@ -8,19 +8,24 @@ import {textFlag} from '../../../cli/flags.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 
 export default class AutopilotBackupVerify extends AutopilotCommand {
-  static override summary = 'Read backups again and find damaged ones (exit 10).'
-  static override description =
-    'Archives and repositories of files are read completely. The API of Proxmox VE cannot read backups of guests: it is only checked whether they still exist, and what a Proxmox Backup Server says about them.'
+  static override summary = 'Check stored backups for damage.'
+  static override description = [
+    'Reads the latest file backup of each service in full. Exits with code 10 if a backup is damaged.',
+    "The Proxmox VE API cannot read the contents of VM and container backups. For guest backups, the command only checks that the backup still exists. On Proxmox Backup Server, the command also checks the server's own verification result.",
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> photos --all',
-    {description: 'The copies on a disk', command: '<%= config.bin %> <%= command.id %> --from usb'},
+    {
+      description: 'Verify the copies at the destination named usb',
+      command: '<%= config.bin %> <%= command.id %> --from usb',
+    },
   ]
   static override args = serviceArgs
   static override strict = false
   static override flags = {
-    all: Flags.boolean({description: 'Check all backups instead of the newest ones.'}),
-    from: textFlag('Read the copies in this place instead of the backups themselves.', 'PLACE'),
+    all: Flags.boolean({description: 'Verify all backups, not only the latest backup of each service.'}),
+    from: textFlag('Verify the copies at this destination instead of the primary backups.', 'PLACE'),
   }
 
   protected override readonly isPatient = true

@@ -10,11 +10,11 @@ import {PlaceService} from '../../../services/entry/place.js'
 import type {Plan} from '../../../services/operation/plan.js'
 
 export default class AclAdd extends GrantCommand {
-  static override summary = 'Grant a role on a path to a user, a group or a token.'
+  static override summary = 'Grant a role to a user, group or API token.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> / --role PVEAuditor --user ann@pve',
     {
-      description: 'Allow a user to use one VM: see it, start and stop it, open its console and back it up',
+      description: 'Let a user view, start, stop and back up one VM, and open its console',
       command: '<%= config.bin %> <%= command.id %> web --role PVEVMUser --user ann@pve --create-user',
     },
   ]
@@ -23,11 +23,11 @@ export default class AclAdd extends GrantCommand {
     propagate: Flags.boolean({
       allowNo: true,
       default: true,
-      description: 'Grant it on everything below the path too (default).',
+      description: 'Also grant the role on everything below the path. Enabled by default.',
     }),
-    'create-user': Flags.boolean({description: 'Create the user if needed, with a password that is asked for.'}),
+    'create-user': Flags.boolean({description: 'Create the user if it does not exist, and prompt for a password.'}),
     'password-file': Flags.string({
-      description: 'Password of a new user, in a file (mode 0600), or - for stdin.',
+      description: "Read the new user's password from this file (mode 0600). Use - for stdin.",
       dependsOn: ['create-user'],
       helpValue: 'FILE',
     }),

@@ -3,7 +3,7 @@ import {GrantService} from '../../../services/access/grants.js'
 import type {Grant} from '../../../domain/access/grant.js'
 
 export default class AclList extends ListCommand<Grant> {
-  static override summary = 'List who has which role where.'
+  static override summary = 'List the roles granted to users, groups and API tokens.'
   static override examples = ['<%= config.bin %> <%= command.id %>']
   protected readonly noun = 'permissions'
   protected override readonly ofCluster = true

@@ -4,7 +4,7 @@ import type {Grant} from '../../../domain/access/grant.js'
 import {GrantService} from '../../../services/access/grants.js'
 
 export default class AclRemove extends GrantCommand {
-  static override summary = 'Take a role on a path away from a user, a group or a token.'
+  static override summary = 'Revoke a role from a user, group or API token.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> / --role PVEAuditor --user ann@pve',
     '<%= config.bin %> <%= command.id %> web --role PVEVMUser --user ann@pve',

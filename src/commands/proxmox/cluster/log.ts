@@ -5,11 +5,12 @@ import {ClusterHealthService} from '../../../services/cluster/health.js'
 import type {ClusterLogEntry} from '../../../domain/cluster/health.js'
 
 const logFlags = {
-  limit: countFlag({default: 50, description: 'Maximum number of lines.', max: 10_000}),
+  limit: countFlag({default: 50, description: 'Maximum number of log lines to show.', max: 10_000}),
 }
 
 export default class ClusterLog extends ListCommand<ClusterLogEntry, FlagValues<typeof logFlags>> {
-  static override summary = 'Show the cluster log: logins, tasks and changes.'
+  static override summary = 'Show the cluster log.'
+  static override description = 'The cluster log records logins, tasks and configuration changes.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --limit 500 --jq \'.[] | select(.severity == "err") | .message\'',

@@ -6,7 +6,7 @@ export default class ClusterOptions extends BaseCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     {
-      description: 'Change an option',
+      description: 'Change a datacenter option',
       command: '<%= config.bin %> proxmox api put /cluster/options -d keyboard=de',
     },
   ]

@@ -17,7 +17,7 @@ export default class ClusterResourcesCommand extends ListCommand<ClusterResource
     '<%= config.bin %> <%= command.id %> --type storage --sort diskUsedBytes:desc',
   ]
   static override flags = {
-    type: Flags.option({options: TYPES})({description: 'Filter by type.'}),
+    type: Flags.option({options: TYPES})({description: 'Filter by resource type.'}),
   }
 
   protected override readonly nameKey = 'id'

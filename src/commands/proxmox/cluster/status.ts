@@ -3,7 +3,7 @@ import {clusterStatusText} from '../../../cli/node/cluster-table.js'
 import {ClusterHealthService, type ClusterHealth} from '../../../services/cluster/health.js'
 
 export default class ClusterStatusCommand extends BaseCommand<ClusterHealth> {
-  static override summary = 'Show quorum, nodes, HA and possible problems.'
+  static override summary = 'Show cluster health, including quorum, nodes and HA.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     "<%= config.bin %> <%= command.id %> --jq '.quorate'",

@@ -6,20 +6,27 @@ import {OpenPortService, type OpenPort} from '../../../services/device/open-port
 import {ENABLE_CLUSTER_FIREWALL} from '../../../services/entry/undo.js'
 
 export default class FirewallAllow extends UndoableCommand {
-  static override summary = 'Allow incoming connections to a port of a VM or container.'
-  static override description =
-    'Says what else has to be on for the rule to count: the firewall of the cluster, of the guest and of its NICs. --enable switches that on. From then on, the guest gets only what rules allow, and nodes accept logins only from their own network.'
+  static override summary = 'Open a firewall port on a VM or container.'
+  static override description = [
+    "Adds a firewall rule that allows incoming connections to the port. The rule takes effect only if the firewall is enabled on the cluster, the guest and the guest's network devices. The command tells you where the firewall is still disabled.",
+    'Use --enable to enable the firewall in all three. The guest then accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> web 443/tcp',
     '<%= config.bin %> <%= command.id %> web 22 --from 192.0.2.0/24 --enable',
   ]
   static override args = {
-    guest: Args.string({description: 'Name or VMID.', required: true}),
-    port: Args.string({description: 'Port, e.g. 443/tcp or 8000:8010/udp, or a service, e.g. HTTPS.', required: true}),
+    guest: Args.string({description: 'Name or VMID of the guest.', required: true}),
+    port: Args.string({
+      description: 'Port, port range or service name, e.g. 443/tcp, 8000:8010/udp or HTTPS.',
+      required: true,
+    }),
   }
   static override flags = {
-    from: textFlag('Only from this address, network, alias or +IPSET.', 'ADDRESS'),
-    enable: Flags.boolean({description: 'Switch on everything that the rule needs.'}),
+    from: textFlag('Allow connections only from this IP address, network, alias or IP set (+NAME).', 'ADDRESS'),
+    enable: Flags.boolean({
+      description: "Also enable the firewall on the cluster, the guest and the guest's network devices.",
+    }),
     ...confirmFlags,
     ...dryRunFlag,
   }

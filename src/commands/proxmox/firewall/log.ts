@@ -1,19 +1,18 @@
 import {BaseCommand} from '../../../cli/base-command.js'
-import {ownerFlags} from '../../../cli/entry/flags.js'
-import {countFlag} from '../../../cli/flags.js'
+import {countFlag, textFlag} from '../../../cli/flags.js'
 import {EntryService} from '../../../services/entry/entries.js'
 import {PlaceService} from '../../../services/entry/place.js'
 
 export default class FirewallLog extends BaseCommand {
-  static override summary = 'Show the last lines that the firewall of a node or guest logged.'
+  static override summary = 'Show the firewall log of a node or guest.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> --guest web',
     '<%= config.bin %> <%= command.id %> --node pve1 --limit 500 --jq ".lines[]"',
   ]
   static override flags = {
-    guest: {...ownerFlags.firewall.guest, exactlyOne: ['guest', 'node']},
-    node: ownerFlags.firewall.node,
-    limit: countFlag({default: 50, description: 'Maximum number of lines.', max: 50_000}),
+    guest: {...textFlag('Show the firewall log of this VM or container.', 'NAME'), exactlyOne: ['guest', 'node']},
+    node: textFlag('Show the firewall log of this node.', 'NODE'),
+    limit: countFlag({default: 50, description: 'Maximum number of log lines to show.', max: 50_000}),
   }
 
   async run() {

@@ -9,21 +9,27 @@ import type {GuestChange} from '../../../services/lookup/guests.js'
 
 const haFlags = {
   state: Flags.string({
-    description: 'State that HA keeps the guest in. Default: started.',
+    description: 'State that HA should keep the guest in. Default: started.',
     options: ['started', 'stopped', 'disabled', 'ignored'],
   }),
-  'max-restart': countFlag({description: 'Attempts to restart the guest on its node. Default: 1.', min: 0}),
-  'max-relocate': countFlag({description: 'Attempts to start it on other nodes after that. Default: 1.', min: 0}),
-  comment: textFlag('Comment.', 'TEXT'),
+  'max-restart': countFlag({
+    description: 'Maximum number of attempts to restart the guest on the same node. Default: 1.',
+    min: 0,
+  }),
+  'max-relocate': countFlag({
+    description: 'Maximum number of attempts to start the guest on another node after restarts fail. Default: 1.',
+    min: 0,
+  }),
+  comment: textFlag('Free-text comment.', 'TEXT'),
 }
 
 type HaFlags = FlagValues<typeof haFlags> & GuestActionFlags
 
 export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPreview> {
   static override aliases = ['proxmox:ha:set']
-  static override summary = 'Put VMs and containers under HA, or change their HA settings.'
+  static override summary = 'Add guests to HA or change their HA settings.'
   static override description =
-    'HA starts the guests, keeps them running, and starts them on another node if theirs fails. Their disks have to be on shared or replicated storage.'
+    'High availability (HA) starts the guests and keeps them running. If a node fails, HA restarts its guests on another node. The disks of HA guests must be on shared or replicated storage.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web db --max-restart 3',

@@ -4,7 +4,8 @@ import {HaService, type HaPreview} from '../../../services/cluster/ha.js'
 import type {GuestChange} from '../../../services/lookup/guests.js'
 
 export default class HaRemove extends GuestActionCommand<GuestActionFlags, GuestChange, HaPreview> {
-  static override summary = 'Remove VMs and containers from HA; they keep running.'
+  static override summary = 'Remove guests from HA.'
+  static override description = 'Running guests keep running after they are removed from HA.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
   static override flags = guestActionFlags
 

@@ -3,7 +3,7 @@ import type {HaStatus} from '../../../domain/cluster/health.js'
 import {HaService} from '../../../services/cluster/ha.js'
 
 export default class HaStatusCommand extends BaseCommand<HaStatus> {
-  static override summary = 'Show the quorum, the HA master and what it does with each guest.'
+  static override summary = 'Show the quorum, the HA master and the state of each HA guest.'
   static override examples = ['<%= config.bin %> <%= command.id %>']
 
   async run(): Promise<HaStatus> {

@@ -5,8 +5,9 @@ import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeCertificate} from '../../../domain/node/info.js'
 
 export default class NodeCertificates extends ListCommand<NodeCertificate, unknown, NodeArgument> {
-  static override summary = 'List the certificates of a node.'
-  static override description = 'Port 8006 uses pveproxy-ssl.pem if it exists, else pve-ssl.pem.'
+  static override summary = 'List the TLS certificates of a node.'
+  static override description =
+    'The web interface and API on port 8006 use pveproxy-ssl.pem if that file exists, and pve-ssl.pem otherwise.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     "<%= config.bin %> <%= command.id %> pve1 --jq '.[] | select(.daysLeft < 30) | .file'",

@@ -4,14 +4,15 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 export default class NodeConsole extends ConsoleCommand {
   static override summary = 'Open a shell on a node.'
   static override description = [
-    'Opens a root shell for root@pam, and a login prompt for other users. Does not work with API tokens. All keys are sent to the node, including Ctrl-C; Ctrl-] closes the shell.',
-    'Exits with 0 when the shell is closed, and with 3 if the connection is lost.',
+    'The user root@pam gets a root shell, and other users get a login prompt. The node console does not work with API tokens.',
+    'Press Ctrl-] to close the shell. All other keys, including Ctrl-C, are sent to the node.',
+    'Exits with code 0 when the shell is closed, or code 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     {
       command: 'echo "pveversion; exit" | <%= config.bin %> <%= command.id %> pve1 --stdin',
-      description: 'Run a command',
+      description: 'Run a single command on the node',
     },
   ]
   static override args = nodeArgument

@@ -10,19 +10,19 @@ import {DrainService, type Drained} from '../../../services/migration/drain.js'
 import {carryOut} from '../../../cli/change.js'
 
 export default class NodeDrain extends NodeMoveCommand {
-  static override summary = 'Move all running guests to other nodes.'
+  static override summary = 'Migrate all running guests off a node.'
   static override description = [
-    'Running VMs are migrated online, containers are restarted on their new nodes. All moves are planned first, by memory, storage, bridges, devices and HA rules. If a running guest cannot move, nothing is moved unless you choose --blocked. Stopped guests stay unless you use --with-stopped; templates always stay.',
-    'HA moves its own guests: the drain enables the maintenance mode of the node over SSH (see ssh in the context), and "node return" disables it. Without SSH, they are migrated like the others, unless HA would move them back.',
-    'To resume an interrupted drain, run the same command again. To move the guests back, use "node return". Everything is checked again before each move; if something has changed, no more moves are started (exit 8, or 12 if the state of a guest is unknown).',
-    'On a terminal, the plan is shown first and asks for confirmation.',
+    'Running VMs are live-migrated, and containers are restarted on their new nodes. Stopped guests stay on the node unless you use --with-stopped. Templates always stay on the node. To move the guests back later, use `homelab proxmox node return`.',
+    'All migrations are planned first, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the plan and asks for confirmation. If a running guest cannot be migrated, no guests are moved unless you set --blocked.',
+    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, HA guests are migrated like other guests, unless HA would move them back.',
+    'The plan is checked again before each migration. If the plan is no longer valid, the drain stops with exit code 8. If the state of a guest is unknown, the drain stops with exit code 12. To resume an interrupted drain, run the same command again.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',
     '<%= config.bin %> <%= command.id %> pve1 --blocked shutdown',
     {
       command: '<%= config.bin %> <%= command.id %> pve1 --dry-run --plan pve1.json',
-      description: 'Save a plan, to carry it out later with --plan pve1.json',
+      description: 'Save the plan, to run it later with --plan pve1.json',
     },
   ]
   static override args = nodeArgument
@@ -31,15 +31,17 @@ export default class NodeDrain extends NodeMoveCommand {
     ...dryRunFlag,
     ...confirmFlags,
     plan: textFlag(
-      'With --dry-run, save the plan to this file; otherwise, carry out the saved plan unchanged.',
+      'Run the migration plan saved in this file. With --dry-run, save the plan to this file instead.',
       'FILE',
     ),
     blocked: Flags.option({options: ['fail', 'shutdown', 'leave'] as const})({
       description:
-        'Running guests that cannot move: fail (the default, moves nothing), shutdown (started again on return) or leave (keep running).',
+        'How to handle running guests that cannot be migrated: abort the drain (fail), stop them until `node return` (shutdown), or keep them running (leave). Default: fail.',
     }),
-    'with-stopped': Flags.boolean({description: 'Move stopped guests too, if possible.'}),
-    'with-local-disks': Flags.boolean({description: 'Copy disks on local storage.'}),
+    'with-stopped': Flags.boolean({description: 'Also migrate stopped guests where possible.'}),
+    'with-local-disks': Flags.boolean({
+      description: 'Also migrate guests with local disks, by copying the disks to the target node.',
+    }),
   }
 
   async run() {

@@ -4,7 +4,7 @@ import {ClusterService} from '../../../services/cluster/status.js'
 import type {ClusterNode} from '../../../domain/node/node.js'
 
 export default class NodeList extends ListCommand<ClusterNode> {
-  static override summary = 'List nodes and their usage.'
+  static override summary = 'List nodes and their resource usage.'
   static override hiddenAliases = ['proxmox:node:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

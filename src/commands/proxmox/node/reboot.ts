@@ -2,8 +2,10 @@ import {nodeOffFlags, NodePowerCommand} from '../../../cli/node/power-command.js
 
 export default class NodeReboot extends NodePowerCommand {
   static override summary = 'Reboot a node.'
-  static override description =
-    'Refuses if guests are running on the node (except those that a drain has left there) or if the cluster would lose its quorum; use --force to reboot anyway. Waits until the node is a working cluster member again.'
+  static override description = [
+    'Reboots the node and waits until it has rejoined the cluster.',
+    'The command refuses to reboot if guests are running on the node or the cluster would lose quorum. Use --force to reboot anyway. Guests that `node drain` left running do not block the reboot.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --yes',

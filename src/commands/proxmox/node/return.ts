@@ -7,9 +7,12 @@ import {ReturnService, type HomePlan, type Returned} from '../../../services/mig
 import {carryOut} from '../../../cli/change.js'
 
 export default class NodeReturn extends NodeMoveCommand {
-  static override summary = 'Move guests back after a drain.'
-  static override description =
-    'Starts the guests that the drain has shut down, copies disks back that it has copied, and disables the maintenance mode that it has enabled: HA then moves its guests back. Works only on the machine where you ran the drain. If some guests cannot move back, the others still do (exit 9); run the command again for the rest.\n\nThe node may become as full as it was before the drain, unless you set --memory-ceiling.'
+  static override summary = 'Move guests back to a drained node.'
+  static override description = [
+    'Undoes `homelab proxmox node drain`. The command migrates guests and their local disks back, and starts the guests that the drain shut down. If the drain enabled HA maintenance mode, the command disables it. Run this command on the machine where you ran the drain.',
+    'If some guests cannot move back, the command moves the others and exits with code 9. Run the command again to retry the remaining guests.',
+    "Guests may use as much of the node's memory as they did before the drain. To set a different limit, use --memory-ceiling.",
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',
     '<%= config.bin %> <%= command.id %> pve1',

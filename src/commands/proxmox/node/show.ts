@@ -7,7 +7,7 @@ import type {NodeDetails} from '../../../domain/node/info.js'
 const asList = (value: unknown): string => (value as readonly number[]).join(' ')
 
 export default class NodeShow extends BaseCommand<NodeDetails> {
-  static override summary = 'Show the version, hardware and usage of a node.'
+  static override summary = 'Show the version, hardware and resource usage of a node.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --jq .version',

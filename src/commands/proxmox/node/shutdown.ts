@@ -2,8 +2,10 @@ import {nodeOffFlags, NodePowerCommand} from '../../../cli/node/power-command.js
 
 export default class NodeShutdown extends NodePowerCommand {
   static override summary = 'Shut down a node.'
-  static override description =
-    'Refuses if guests are running on the node (except those that a drain has left there) or if the cluster would lose its quorum; use --force to shut down anyway. To switch it on again, use "node wake".'
+  static override description = [
+    'The command refuses to shut down the node if guests are running on it or the cluster would lose quorum. Use --force to shut down anyway. Guests that `node drain` left running do not block the shutdown.',
+    'To power the node on again, use `homelab proxmox node wake`.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --yes',

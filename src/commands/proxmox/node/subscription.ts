@@ -4,7 +4,7 @@ import {NodeInfoService} from '../../../services/node/info.js'
 import type {Subscription} from '../../../domain/node/info.js'
 
 export default class NodeSubscription extends BaseCommand<Subscription> {
-  static override summary = 'Show the subscription of a node.'
+  static override summary = 'Show the subscription status of a node.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --jq .status',

@@ -5,7 +5,7 @@ import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeTime} from '../../../domain/node/info.js'
 
 export default class NodeTimeCommand extends BaseCommand<NodeTime> {
-  static override summary = 'Show the time and time zone of a node, and the offset of its clock.'
+  static override summary = 'Show the time, time zone and clock offset of a node.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --jq .clockOffsetSeconds',

@@ -6,16 +6,18 @@ import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeUpdate} from '../../../domain/node/info.js'
 
 const updateFlags = {
-  refresh: Flags.boolean({description: 'Update the package database first.'}),
+  refresh: Flags.boolean({description: "Refresh the node's package lists first."}),
   ...alwaysWaitFlags,
 }
 
 type UpdateFlags = FlagValues<typeof updateFlags>
 
 export default class NodeUpdates extends ListCommand<NodeUpdate, UpdateFlags, NodeArgument> {
-  static override summary = 'List available package updates of a node.'
-  static override description =
-    'Shows the result of the last check; use --refresh to check again. To install updates, use a shell on the node.'
+  static override summary = 'List the package updates available on a node.'
+  static override description = [
+    'Shows the updates that the node found when it last refreshed its package lists. To refresh the package lists first, use --refresh.',
+    'To install the updates, use `homelab autopilot upgrade-nodes` or a shell on the node.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --refresh -o json --jq length',

@@ -7,21 +7,21 @@ import {EVENTS, NotificationService} from '../../../services/entry/notifications
 type Event = keyof typeof EVENTS
 
 export default class NotificationSubscribe extends BaseCommand {
-  static override summary = 'Get a message on a phone when something fails.'
+  static override summary = 'Send Proxmox VE notifications to your phone with ntfy.'
   static override description =
-    'Creates a notification target that posts to the address, as ntfy takes it, and a matcher for the event.'
+    'Creates a notification target that posts to an ntfy URL, and a matcher that routes notifications to that target. By default, you are notified only about failed backups.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> phone https://ntfy.sh/my-secret-topic',
     '<%= config.bin %> <%= command.id %> phone https://ntfy.sh/my-secret-topic --event errors',
   ]
   static override args = {
-    name: Args.string({description: 'Name for the new target and matcher.', required: true}),
-    url: Args.string({description: 'Address that takes the messages.', required: true}),
+    name: Args.string({description: 'Name of the new notification target and matcher.', required: true}),
+    url: Args.string({description: 'URL of the ntfy topic.', required: true}),
   }
   static override flags = {
     event: Flags.option({options: Object.keys(EVENTS) as Event[]})({
       default: 'failed-backups',
-      description: 'What to send: failed backups, all errors, or everything.',
+      description: 'Events to be notified about.',
     }),
     ...dryRunFlag,
   }

@@ -3,11 +3,11 @@ import {PoolService, type PoolRow} from '../../../services/cluster/pools.js'
 
 export default class PoolList extends ListCommand<PoolRow> {
   static override summary = 'List resource pools.'
-  static override description = 'GUESTS and STORAGES do not include those of nested pools.'
+  static override description = 'The GUESTS and STORAGES columns do not count the members of nested pools.'
   static override hiddenAliases = ['proxmox:pool:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
-    {description: 'List the VMs of a pool', command: '<%= config.bin %> proxmox vm list -l pool=lab'},
+    {description: 'List the VMs in a pool', command: '<%= config.bin %> proxmox vm list -l pool=lab'},
   ]
 
   protected readonly noun = 'pools'

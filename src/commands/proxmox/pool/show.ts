@@ -3,9 +3,9 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {PoolService, type PoolContent} from '../../../services/cluster/pools.js'
 
 export default class PoolShow extends BaseCommand<PoolContent> {
-  static override summary = 'Show the guests and storages of a pool.'
+  static override summary = 'Show the guests and storages in a pool.'
   static override examples = ['<%= config.bin %> <%= command.id %> lab']
-  static override args = {pool: Args.string({description: 'Pool.', required: true})}
+  static override args = {pool: Args.string({description: 'Name of the pool.', required: true})}
 
   async run(): Promise<PoolContent> {
     const {args} = await this.parse(PoolShow)

@@ -4,11 +4,15 @@ import {alwaysWaitFlags, dryRunFlag} from '../../../cli/flags.js'
 import {RealmService} from '../../../services/entry/realms.js'
 
 export default class RealmSync extends BaseCommand {
-  static override summary = 'Copy users and groups of an LDAP or Active Directory server.'
+  static override summary = 'Sync users and groups from LDAP or Active Directory.'
   static override examples = ['<%= config.bin %> <%= command.id %> ldap.example --scope users --dry-run']
   static override args = {realm: Args.string({description: 'Name of the realm.', required: true})}
   static override flags = {
-    scope: Flags.string({description: 'What to copy.', options: ['users', 'groups', 'both'], default: 'both'}),
+    scope: Flags.string({
+      description: 'Whether to sync users, groups or both.',
+      options: ['users', 'groups', 'both'],
+      default: 'both',
+    }),
     ...dryRunFlag,
     ...alwaysWaitFlags,
   }

@@ -10,17 +10,20 @@ const Create = createOf(USER)
 
 export default class UserCreate extends Create {
   static override description =
-    'Asks for the password of users of the realm pve. Without a terminal, use --password-file; without a password, they cannot log in.'
+    'For users in the pve realm, the command prompts for a password. In scripts, use --password-file instead. A user in the pve realm cannot log in without a password.'
   static override examples = [
     {
-      description: 'Create a user who can see everything and change nothing',
+      description: 'Create a user with read-only access to the whole cluster',
       command: '<%= config.bin %> <%= command.id %> ann@pve --role PVEAuditor',
     },
     '<%= config.bin %> <%= command.id %> ben@pve --groups family --password-file ben.password',
   ]
   static override flags = {
-    role: textFlag('Role to grant, e.g. PVEAuditor; see role list.', 'ROLE'),
-    on: textFlag('Where the role counts: a guest, or a path, e.g. /pool/lab. Default: / (everywhere).', 'GUEST|PATH'),
+    role: textFlag('Role to grant to the new user, e.g. PVEAuditor. See `homelab proxmox role list`.', 'ROLE'),
+    on: textFlag(
+      'Guest or ACL path to grant the role on, e.g. /pool/lab. Default: / (the whole cluster).',
+      'GUEST|PATH',
+    ),
     ...Create.flags,
   }
 

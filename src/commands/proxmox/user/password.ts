@@ -6,11 +6,12 @@ import {AccessService} from '../../../services/access/tokens.js'
 
 export default class UserPassword extends BaseCommand {
   static override summary = 'Change the password of a user.'
-  static override description = 'Proxmox VE accepts this from a login with a password only, not from an API token.'
+  static override description =
+    'To change a password, you must be logged in with a password. Proxmox VE does not allow API tokens to change passwords.'
   static override examples = ['<%= config.bin %> <%= command.id %> ann@pve']
-  static override args = {user: Args.string({description: 'User, e.g. ann@pve.', required: true})}
+  static override args = {user: Args.string({description: 'User ID, e.g. ann@pve.', required: true})}
   static override flags = {
-    'password-file': textFlag('New password, in a file (mode 0600), or - for stdin.', 'FILE'),
+    'password-file': textFlag('Read the new password from this file (mode 0600). Use - for stdin.', 'FILE'),
   }
 
   async run() {

@@ -14,12 +14,13 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
       required: true,
     }),
   }
-  static override description = `Requests: fail, drop, delay, truncate and answer affect the first request that matches --method, --path and --node, or others with --nth, --times or --always.
-Tasks: task-fail, task-hang and task-warn affect the first running task that matches --type, --vmid and --node; worker-fail prevents its start.
-Cluster: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate last until cleared.
-Single events: tickets-expired, node-online, pvestatd-resume.
-
-Faults are cleared when the simulator stops or is reset.`
+  static override description = [
+    'Request faults (fail, drop, delay, truncate, answer) affect the next request that matches --method, --path and --node. To affect later or additional requests, use --nth, --times or --always.',
+    'Task faults (task-fail, task-hang, task-warn) affect the first running task that matches --type, --vmid and --node. The worker-fail fault prevents a matching task from starting.',
+    'Cluster faults last until you clear them: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
+    'The faults tickets-expired, node-online and pvestatd-resume are one-time events.',
+    'Stopping or resetting the simulator clears all faults.',
+  ].join('\n\n')
   static override examples = [
     "<%= config.bin %> <%= command.id %> fail --method POST --path '/nodes/*/qemu/*/clone' --status 500 --text 'got timeout'",
     '<%= config.bin %> <%= command.id %> drop --method POST --when after --nth 2',
@@ -33,39 +34,43 @@ Faults are cleared when the simulator stops or is reset.`
   static override flags = {
     ...simulatorFlags,
     method: Flags.string({
-      description: 'HTTP method of the requests.',
+      description: 'Match requests with this HTTP method.',
       options: ['GET', 'POST', 'PUT', 'DELETE'],
     }),
     path: Flags.string({
-      description: 'Path of the requests below /api2/json; * matches one segment, ** any number.',
+      description:
+        'Match requests with this API path, without /api2/json. Use * for one path segment and ** for any number of segments.',
       helpValue: 'PATTERN',
     }),
     node: Flags.string({
-      description: 'Node of the request, the task or the fault.',
+      description: 'Node that the fault applies to.',
       helpValue: 'NODE',
     }),
-    nth: countFlag({description: 'Start with the Nth match. Default: 1.'}),
-    every: countFlag({description: 'Affect every Nth match until cleared.'}),
-    times: countFlag({description: 'Number of matches to affect. Default: 1.', exclusive: ['always']}),
-    always: Flags.boolean({description: 'Affect every match until cleared.'}),
-    status: countFlag({description: 'HTTP status. Default: 500.', max: 599, min: 400}),
-    data: Flags.string({description: 'JSON to answer with.', helpValue: 'JSON'}),
-    text: Flags.string({description: 'Error message.', helpValue: 'TEXT'}),
-    when: Flags.option({options: ['before', 'after'] as const})({
-      description: 'Fail before (the default) or after the request is processed.',
+    nth: countFlag({description: 'Skip ahead to the Nth matching request or task. Default: 1.'}),
+    every: countFlag({description: 'Affect every Nth matching request or task until the fault is cleared.'}),
+    times: countFlag({
+      description: 'Number of matching requests or tasks to affect. Default: 1.',
+      exclusive: ['always'],
     }),
-    seconds: durationFlag({description: 'Length of a delay, in real time.'}),
-    type: Flags.string({description: 'Task type, e.g. qmclone.', helpValue: 'TYPE'}),
-    vmid: countFlag({description: 'VMID of the task or the guest.', min: 100}),
-    lock: Flags.string({description: 'Type of lock. Default: backup.', helpValue: 'LOCK'}),
+    always: Flags.boolean({description: 'Affect every matching request or task until the fault is cleared.'}),
+    status: countFlag({description: 'HTTP status code that a `fail` fault returns. Default: 500.', max: 599, min: 400}),
+    data: Flags.string({description: 'JSON data that an `answer` fault returns.', helpValue: 'JSON'}),
+    text: Flags.string({description: 'Error or warning message that the fault returns.', helpValue: 'TEXT'}),
+    when: Flags.option({options: ['before', 'after'] as const})({
+      description: 'Trigger the fault before or after the simulator processes the request. Default: before.',
+    }),
+    seconds: durationFlag({description: 'Duration of a `delay` fault, in real time.'}),
+    type: Flags.string({description: 'Match tasks of this type, e.g. qmclone.', helpValue: 'TYPE'}),
+    vmid: countFlag({description: 'VMID of the guest that the fault applies to.', min: 100}),
+    lock: Flags.string({description: 'Type of lock to put on the guest. Default: backup.', helpValue: 'LOCK'}),
     command: Flags.string({
       description: 'Guest agent command to refuse, e.g. exec or fsfreeze-freeze.',
       helpValue: 'COMMAND',
     }),
-    storage: Flags.string({description: 'Storage to fill.', helpValue: 'STORAGE'}),
-    free: diskSizeFlag({description: 'Free space to leave. Default: 0.'}),
+    storage: Flags.string({description: 'Storage that a `storage-full` fault fills up.', helpValue: 'STORAGE'}),
+    free: diskSizeFlag({description: 'Free space to leave on the storage. Default: 0.'}),
   }
-  static override summary = 'Simulate a fault.'
+  static override summary = 'Inject a fault into the simulator.'
 
   override async run(): Promise<FaultRow> {
     const {args, flags} = await this.parse(SimulatorFaultAdd)

@@ -7,11 +7,15 @@ import {faultsOfInstance} from '../../../simulator/instance/instance.js'
 
 export default class SimulatorFaultClear extends SimulatorCommand<{readonly cleared: readonly FaultRow[]}> {
   static override args = {
-    id: Args.string({description: 'ID from `simulator fault list`. Default: all.', ignoreStdin: true}),
+    id: Args.string({
+      description: 'Fault ID, as shown by `homelab simulator fault list`. Default: all faults.',
+      ignoreStdin: true,
+    }),
   }
-  static override description = 'Also undoes the effects of the fault: removes locks, frees storage and starts nodes.'
+  static override description =
+    'Clearing a fault also undoes its effects: locks are removed, storage is freed and offline nodes come back online.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> f2']
-  static override summary = 'Clear one or all faults.'
+  static override summary = 'Clear one fault or all faults.'
   static override flags = {...simulatorFlags, ...confirmFlags}
 
   override async run(): Promise<{readonly cleared: readonly FaultRow[]}> {

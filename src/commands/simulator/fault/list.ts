@@ -17,10 +17,10 @@ export default class SimulatorFaultList extends SimulatorCommand<FaultRow[]> {
   static override aliases = ['simulator:fault:ls']
   static override baseFlags = {...globalFlags, ...listFlags}
   static override description =
-    'States: armed (waits for a request or task), spent (will not occur again) and active (affects the cluster).'
+    'An armed fault is waiting for a matching request or task. An active fault is affecting the cluster now. A spent fault has already occurred and will not occur again.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --json']
   static override flags = simulatorFlags
-  static override summary = 'List simulated faults.'
+  static override summary = 'List injected faults.'
 
   override async run(): Promise<FaultRow[]> {
     const {flags} = await this.parse(SimulatorFaultList)

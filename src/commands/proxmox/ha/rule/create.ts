@@ -7,27 +7,29 @@ import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 const ONE = {exactlyOne: ['nodes', 'together', 'apart']}
 
 export default class HaRuleCreate extends BaseCommand {
-  static override summary = 'Tell HA where to keep guests.'
-  static override description =
-    'Guests have to be under HA. Before Proxmox VE 9, the rule is an HA group, and --together and --apart do not exist.'
+  static override summary = 'Create an HA placement rule.'
+  static override description = [
+    'An HA rule controls which nodes a set of guests runs on. Add the guests to HA first, with `homelab proxmox ha add`.',
+    'Before Proxmox VE 9, the rule is created as an HA group. The --together and --apart flags require Proxmox VE 9.',
+  ].join('\n\n')
   static override strict = false
   static override examples = [
     '<%= config.bin %> <%= command.id %> fast db web --nodes pve1:2,pve2:1',
     '<%= config.bin %> <%= command.id %> dns dns1 dns2 --apart',
   ]
   static override args = {
-    name: Args.string({description: 'Name of the rule.', required: true}),
-    guest: Args.string({description: 'Names or VMIDs.', required: true}),
+    name: Args.string({description: 'Name of the HA rule.', required: true}),
+    guest: Args.string({description: 'Names or VMIDs of the guests.', required: true}),
   }
   static override flags = {
     nodes: Flags.string({
-      description: 'Nodes, with priorities; the highest one that is online is used.',
+      description: 'Preferred nodes and their priorities. HA uses the online node with the highest priority.',
       helpValue: 'NODE:N,…',
       ...ONE,
     }),
-    strict: Flags.boolean({description: 'Never use other nodes.', dependsOn: ['nodes']}),
-    together: Flags.boolean({description: 'Keep the guests on the same node (Proxmox VE 9).'}),
-    apart: Flags.boolean({description: 'Keep the guests on different nodes (Proxmox VE 9).'}),
+    strict: Flags.boolean({description: 'Run the guests only on the nodes listed in --nodes.', dependsOn: ['nodes']}),
+    together: Flags.boolean({description: 'Keep the guests on the same node. Requires Proxmox VE 9.'}),
+    apart: Flags.boolean({description: 'Keep the guests on different nodes. Requires Proxmox VE 9.'}),
     ...dryRunFlag,
   }
 

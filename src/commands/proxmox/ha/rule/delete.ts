@@ -5,9 +5,10 @@ import {confirmFlags, dryRunFlag} from '../../../../cli/flags.js'
 import {HaRuleService} from '../../../../services/cluster/ha-rules.js'
 
 export default class HaRuleDelete extends BaseCommand {
-  static override summary = 'Delete an HA rule; its guests stay where they are.'
+  static override summary = 'Delete an HA placement rule.'
+  static override description = 'Deleting an HA rule does not move any guests.'
   static override examples = ['<%= config.bin %> <%= command.id %> fast']
-  static override args = {name: Args.string({description: 'Name of the rule.', required: true})}
+  static override args = {name: Args.string({description: 'Name of the HA rule.', required: true})}
   static override flags = {...confirmFlags, ...dryRunFlag}
 
   async run(): Promise<object> {

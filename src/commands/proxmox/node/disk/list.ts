@@ -11,7 +11,7 @@ import type {PhysicalDisk} from '../../../../domain/node/physical-disk.js'
 export default class NodeDiskList extends BaseCommand<PhysicalDisk[]> {
   static override summary = 'List the physical disks of nodes.'
   static override description =
-    'Reads the SMART values of each disk, which may take some seconds and wakes sleeping disks. If a node does not answer, the others are still listed (exit 9).'
+    'Reading SMART data can take a few seconds and wakes up sleeping disks. If a node is unreachable, the command lists the disks of the other nodes and exits with code 9.'
   static override hiddenAliases = ['proxmox:node:disk:ls', 'proxmox:node:disks']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -1,9 +1,11 @@
 import {NodeMaintenanceCommand} from '../../../../cli/node/maintenance-command.js'
 
 export default class NodeMaintenanceOff extends NodeMaintenanceCommand {
-  static override summary = 'Disable maintenance mode: HA moves its guests back.'
-  static override description =
-    'Runs ha-manager on the node over SSH, because the API does not offer it (see ssh in the context). For guests that HA does not manage, use "node return".'
+  static override summary = 'Disable HA maintenance mode on a node.'
+  static override description = [
+    'When maintenance mode ends, HA moves its guests back to the node. To also move back guests that HA does not manage, use `homelab proxmox node return`.',
+    'The Proxmox VE API cannot change maintenance mode, so the command runs ha-manager on the node over SSH. The connection uses the `ssh` settings of your context.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',

@@ -1,9 +1,11 @@
 import {NodeMaintenanceCommand} from '../../../../cli/node/maintenance-command.js'
 
 export default class NodeMaintenanceOn extends NodeMaintenanceCommand {
-  static override summary = 'Enable maintenance mode: HA moves its guests to other nodes.'
-  static override description =
-    'Runs ha-manager on the node over SSH, because the API does not offer it (see ssh in the context). For guests that HA does not manage, use "node drain".'
+  static override summary = 'Enable HA maintenance mode on a node.'
+  static override description = [
+    'In maintenance mode, HA moves its guests to other nodes. To also move guests that HA does not manage, use `homelab proxmox node drain`.',
+    'The Proxmox VE API cannot change maintenance mode, so the command runs ha-manager on the node over SSH. The connection uses the `ssh` settings of your context.',
+  ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',

@@ -16,7 +16,7 @@ export default class Top extends TopCommand {
   ]
   static override flags = {
     once: Flags.boolean({
-      description: 'Print the current usage once and exit. This is the default when there is no terminal.',
+      description: 'Print the current usage once and exit. Without a terminal, --once is the default.',
     }),
   }
 

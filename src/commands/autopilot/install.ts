@@ -13,7 +13,7 @@ export default class AutopilotInstall extends AutopilotCommand {
   static override summary = 'Install the autopilot as a systemd service.'
   static override description = [
     'Writes a systemd unit that runs `homelab autopilot serve`, and prints the commands to start the unit.',
-    "When run as root or with sudo, the command installs a system unit that runs as root and uses root's configuration. Otherwise, the command installs a user unit.",
+    "When run as root or with sudo, the command installs a system unit that runs as root and uses root's configuration. When run as a regular user, the command installs a systemd user unit.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

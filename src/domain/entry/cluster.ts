@@ -225,7 +225,7 @@ export const NOTIFICATION_MATCHER: EntryKind = {
     inverted: {
       api: 'invert-match',
       type: 'flag',
-      flag: 'Select the notifications that do not match the conditions.',
+      flag: 'Invert the matcher, so that it routes only notifications that fail its conditions.',
       isMinor: true,
     },
     enabled: {api: 'disable', type: 'inverse', flag: 'Enable the notification matcher.'},

@@ -9,7 +9,7 @@ import {defined} from '../../../domain/defined.js'
 export default class AutopilotBackupFiles extends AutopilotCommand {
   static override summary = 'List the files in a backup.'
   static override description =
-    'Works for file backups and container backups. To see the files in a VM backup, restore the VM under a new name.'
+    'Lists the files in a file backup or a container backup. To see the files in a VM backup, restore the VM under a new name.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos',
     {

@@ -9,7 +9,7 @@ export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'
   static override description = [
     "Adds a firewall rule that allows incoming connections to the port. The rule takes effect only if the firewall is enabled on the cluster, the guest and the guest's network devices. The command tells you where the firewall is still disabled.",
-    'Use --enable to enable the firewall in all three. The guest then accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
+    'Use --enable to enable the firewall wherever it is still disabled. A guest with an enabled firewall accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> web 443/tcp',

@@ -14,7 +14,7 @@ export default class NodeDrain extends NodeMoveCommand {
   static override description = [
     'Running VMs are live-migrated, and containers are restarted on their new nodes. Stopped guests stay on the node unless you use --with-stopped. Templates always stay on the node. To move the guests back later, use `homelab proxmox node return`.',
     'All migrations are planned first, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the plan and asks for confirmation. If a running guest cannot be migrated, no guests are moved unless you set --blocked.',
-    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, HA guests are migrated like other guests, unless HA would move them back.',
+    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, HA guests are migrated like other guests. In that case, a guest cannot be moved if an HA rule would send it straight back.',
     'The plan is checked again before each migration. If the plan is no longer valid, the drain stops with exit code 8. If the state of a guest is unknown, the drain stops with exit code 12. To resume an interrupted drain, run the same command again.',
   ].join('\n\n')
   static override examples = [

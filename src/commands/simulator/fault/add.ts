@@ -15,7 +15,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
     }),
   }
   static override description = [
-    'Request faults (fail, drop, delay, truncate, answer) affect the next request that matches --method, --path and --node. To affect later or additional requests, use --nth, --times or --always.',
+    'Request faults (fail, drop, delay, truncate, answer) affect the next request that matches --method, --path and --node. To delay or repeat a fault, use --nth, --times or --always.',
     'Task faults (task-fail, task-hang, task-warn) affect the first running task that matches --type, --vmid and --node. The worker-fail fault prevents a matching task from starting.',
     'Cluster faults last until you clear them: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
     'The faults tickets-expired, node-online and pvestatd-resume are one-time events.',
@@ -46,7 +46,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
       description: 'Node that the fault applies to.',
       helpValue: 'NODE',
     }),
-    nth: countFlag({description: 'Skip ahead to the Nth matching request or task. Default: 1.'}),
+    nth: countFlag({description: 'Trigger the fault first on the Nth matching request or task. Default: 1.'}),
     every: countFlag({description: 'Affect every Nth matching request or task until the fault is cleared.'}),
     times: countFlag({
       description: 'Number of matching requests or tasks to affect. Default: 1.',

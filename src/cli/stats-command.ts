@@ -42,13 +42,13 @@ const WIDTH_ELSEWHERE = 80
 const CELLS_IN_TABLE = 24
 
 export const statsFlags = {
-  history: Flags.boolean({description: 'Include the history of the last hour, or since --since.'}),
+  history: Flags.boolean({description: 'Include usage history. Covers the last hour unless you set --since.'}),
   since: Flags.option({options: HISTORY_SPANS})({
-    description: 'Length of the history; implies --history.',
+    description: 'Time span of the usage history. Implies --history.',
     helpValue: HISTORY_SPANS.join('|'),
   }),
   'chart-file': Flags.string({
-    description: 'Write charts of the history to this SVG file; implies --history.',
+    description: 'Write charts of the usage history to this SVG file. Implies --history.',
     helpValue: 'FILE.svg',
   }),
 }

@@ -8,6 +8,7 @@
  */
 import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
+import {createRequire} from 'node:module'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
@@ -73,17 +74,9 @@ async function describeCommands(stage) {
   fs.writeFileSync(path.join(stage, 'oclif.manifest.json'), JSON.stringify({commands, version: pjson.version}))
   fs.writeFileSync(path.join(stage, 'dist/help.json'), JSON.stringify(details))
   const visible = described.filter(({hidden}) => !hidden)
-  const topics = descriptions(pjson.oclif.topics)
+  const topics = createRequire(import.meta.url)(path.join(stage, 'dist/cli/help-topics.cjs')).TOPICS
   fs.writeFileSync(path.join(stage, 'dist/completion.json'), JSON.stringify({...vocabulary(visible), topics}))
   await writeReference(path.join(stage, 'dist'), {commands: visible, pjson, topics})
-}
-
-/** `{proxmox: {subtopics: {vm: …}}}` -> `{'proxmox vm': 'Manage VMs.'}` */
-function descriptions(topics, start = '') {
-  const all = {}
-  for (const [word, {description, subtopics = {}}] of Object.entries(topics))
-    Object.assign(all, {[start + word]: description}, descriptions(subtopics, `${start}${word} `))
-  return all
 }
 
 /** The words of all commands, for completion (`src/cli/completion/complete.ts`). Flags that many commands share are there once. */

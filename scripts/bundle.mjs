@@ -22,6 +22,7 @@ const native = Object.keys(pjson.optionalDependencies ?? {})
 const programEntries = () => [
   'src/cli/main.ts',
   'src/cli/help.ts',
+  'src/cli/help-topics.ts',
   'src/cli/process/code-cache.ts',
   'src/cli/completion/complete.ts',
   ...sourcesUnder('src/commands'),

@@ -41,11 +41,7 @@ for (let before = 0; before !== tests.size;) {
   }
 }
 
-edit('package.json', (text) => {
-  const pjson = JSON.parse(text)
-  delete pjson.oclif.topics.autopilot
-  return JSON.stringify({...pjson, man: pjson.man.filter((page) => !page.includes('autopilot'))})
-})
+edit('src/cli/help-topics.ts', (text) => text.replaceAll(/^ +(?:'?autopilot\b|\[.*'autopilot ).*\n/gm, ''))
 edit('scripts/bundle.mjs', (text) => text.replace(/^(const dashboardEntries = ).*/m, '$1[]'))
 edit('test/commands/other-words.test.ts', (text) => text.replaceAll(', or: homelab autopilot upgrade-nodes', ''))
 for (const file of ['command-columns.txt', 'command-flags.txt'])

@@ -71,7 +71,9 @@ async function pagesOf(require, {commands, pjson, topics}) {
     return (await new List([], config).fetch()).value.map(toRow)
   }
 
-  const [, ...firstSteps] = pjson.oclif.description.split('\n')
+  const firstSteps = Object.values(require('./cli/help-topics.cjs').FIRST_STEPS)
+    .flat()
+    .map(([task, command]) => `${task.padEnd(30)}${config.bin} ${command}`)
   const flags = await listOf('flags', ({description, env, flag}) => [flag, description + (env ? ` [env: ${env}]` : '')])
   const front = [
     {code: firstSteps.join('\n'), header: 'FIRST STEPS'},

@@ -93,7 +93,7 @@ fs.rmSync(release, {force: true, recursive: true})
 run(process.execPath, 'scripts/build.mjs')
 run(process.execPath, 'scripts/standalone.mjs', ...PROCESSORS)
 for (const one of PROCESSORS) debianPackage(one)
-run('npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', release)
+run(process.execPath, 'scripts/pack.mjs', release)
 const sums = fs
   .readdirSync(release)
   .sort()

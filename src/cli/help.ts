@@ -2,6 +2,8 @@ import {CommandHelp, Help, type Command, type Interfaces} from '@oclif/core'
 import fs from 'node:fs'
 import path from 'node:path'
 
+import {FIRST_STEPS, PROGRAM_SUMMARY, TOPICS} from './help-topics.js'
+
 interface Content {
   readonly args: Command.Arg.Any[]
   readonly flags: Command.Flag.Any[]
@@ -33,6 +35,33 @@ export class ProgramHelp extends Help {
 
     await super.showHelp(argv)
   }
+
+  /** Lists `completion` and `help` once, although each is both a topic and a command. */
+  protected override async showRootHelp(): Promise<void> {
+    const {bin} = this.config
+    const topics = this.sortedTopics.filter(({name}) => !name.includes(':'))
+    const commands = this.sortedCommands.filter(({id}) => !id.includes(':') && TOPICS[id] === undefined)
+    const width = Math.max(...Object.values(FIRST_STEPS).flatMap((rows) => rows.map(([task]) => task.length)))
+    const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) =>
+      this.section(heading, rows.map(([task, command]) => `${task.padEnd(width)}  ${bin} ${command}`).join('\n')),
+    )
+    const usage = this.section('USAGE', `$ ${bin} COMMAND [flags]`)
+    const sections = [PROGRAM_SUMMARY, usage, this.formatTopics(topics), this.formatCommands(commands), ...firstSteps]
+    this.log(`${sections.join('\n\n')}\n`)
+  }
+
+  protected override formatTopic(topic: Interfaces.Topic): string {
+    return super.formatTopic(withSummary(topic))
+  }
+
+  protected override formatTopics(topics: Interfaces.Topic[]): string {
+    return super.formatTopics(topics.map(withSummary))
+  }
+}
+
+/** oclif derives the topics from the command names, and would describe each with the summary of its first command. */
+function withSummary(topic: Interfaces.Topic): Interfaces.Topic {
+  return {...topic, description: TOPICS[topic.name.replaceAll(':', ' ')] ?? ''}
 }
 
 /** Usage, description and examples, then the flags by group, without the global flags. */

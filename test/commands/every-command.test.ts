@@ -113,26 +113,6 @@ describe('every command', () => {
       }
   })
 
-  it('that a newcomer is told of exists', async () => {
-    const ids = (await allCommands()).map(({id}) => id.replaceAll(':', ' '))
-    const {oclif} = JSON.parse(fs.readFileSync('package.json', 'utf8')) as {oclif: {description: string}}
-    const reported = [...oclif.description.matchAll(/: +homelab ((?:[a-z-]+ ?)+)(?=$| https:)/gm)].map(
-      ([, words = '']) => words.trim(),
-    )
-    expect(reported).to.have.members([
-      'auth login',
-      'simulator start',
-      'proxmox vm list',
-      'top',
-      'doctor',
-      'proxmox backup coverage',
-      'proxmox backup restore',
-      'help flags',
-      'help exit-codes',
-    ])
-    expect(ids).to.include.members(reported)
-  })
-
   it('says in its help what the value of a flag is', async () => {
     const nameless = (await allCommands()).flatMap(({flags, id}) =>
       Object.entries(flags).flatMap(([name, flag]) =>

@@ -31,7 +31,7 @@ describe('the package', () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-package-'))
     prefix = path.join(folder, 'prefix')
 
-    const packed = run('npm', ['pack', '--pack-destination', folder, '--silent'], root)
+    const packed = run(process.execPath, ['scripts/pack.mjs', folder], root)
     expect(packed.status, packed.stderr).to.equal(0)
     const tarball = fs.readdirSync(folder).find((name) => name.endsWith('.tgz'))
     expect(tarball, packed.stdout).to.be.a('string')
@@ -69,7 +69,7 @@ describe('the package', () => {
 
   it('installs the man pages', () => {
     const pages = files.filter((file) => file.startsWith('package/dist/man/')).map((file) => path.basename(file))
-    expect(pages).to.include('homelab.1')
+    expect(pages).to.include.members(['homelab.1', 'homelab-proxmox-vm.1'])
     expect(fs.readdirSync(path.join(prefix, 'share/man/man1')).sort()).to.deep.equal(pages.sort())
   })
 
@@ -112,7 +112,7 @@ describe('the package', () => {
   it('lists its topics', () => {
     const {status, stdout} = installed('help')
     expect(status).to.equal(0)
-    expect(stdout).to.contain('USAGE').and.to.contain('proxmox')
+    expect(stdout).to.contain('USAGE').and.to.contain('Manage VMs, containers, storage and nodes')
   })
 
   it('prints nothing on stderr when all is well', () => {

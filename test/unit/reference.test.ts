@@ -7,7 +7,7 @@ import {fileURLToPath} from 'node:url'
 import {writeReference} from '../../scripts/reference.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8')) as {man: string[]}
+const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8')) as object
 
 describe('the reference', () => {
   let folder: string
@@ -53,17 +53,16 @@ describe('the reference', () => {
 })
 
 describe('the man pages', () => {
-  it('are listed in package.json, which npm installs them by', () => {
-    const built = fs.readdirSync(path.join(root, 'dist/man')).map((file) => `dist/man/${file}`)
-    expect([...pjson.man].sort()).to.deep.equal(built.sort())
-  })
-
   it('describe every environment variable, and have no placeholders left', () => {
     const sources = fs.readdirSync(path.join(root, 'src'), {encoding: 'utf8', recursive: true})
     const used = sources
       .filter((file) => file.endsWith('.ts'))
       .flatMap((file) => fs.readFileSync(path.join(root, 'src', file), 'utf8').match(/\bHOMELAB_[A-Z_]*[A-Z]\b/g) ?? [])
-    const pages = pjson.man.map((file) => fs.readFileSync(path.join(root, file), 'utf8')).join('')
+    const folder = path.join(root, 'dist/man')
+    const pages = fs
+      .readdirSync(folder)
+      .map((file) => fs.readFileSync(path.join(folder, file), 'utf8'))
+      .join('')
     expect([...new Set(used)].filter((name) => !pages.includes(name))).to.deep.equal([])
     expect(pages).not.to.include('<%')
   })

@@ -45,18 +45,9 @@ describe('the texts of the client', () => {
       .readdirSync('src', {encoding: 'utf8', recursive: true})
       // The simulator and the API descriptions quote Proxmox VE.
       .filter((name) => name.endsWith('.ts') && !/^(simulator|schema)/.test(name))
-    const {description, topics} = (JSON.parse(fs.readFileSync('package.json', 'utf8')) as {oclif: object}).oclif as {
-      readonly description: string
-      readonly topics: object
-    }
-    const help = [
-      description,
-      ...[...JSON.stringify(topics).matchAll(/"description":"([^"]*)"/g)].map(([, text]) => text!),
-    ]
-    const texts = [
-      ...help.map((text) => ({place: 'package.json', text})),
-      ...sources.flatMap((name) => textsOf(path.join('src', name)).map((text) => ({place: name, text}))),
-    ].filter(({text}) => /\S\s+\S/.test(text))
+    const texts = sources
+      .flatMap((name) => textsOf(path.join('src', name)).map((text) => ({place: name, text})))
+      .filter(({text}) => /\S\s+\S/.test(text))
     const found = texts.flatMap(({place, text}) => {
       const [, better] = PATTERNS.find(([pattern]) => pattern.test(text)) ?? []
       return better === undefined ? [] : [`${place}: "${text}" (better: ${better})`]

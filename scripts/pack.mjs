@@ -1,0 +1,34 @@
+/**
+ * Builds the program and packs it as an npm tarball that installs every man page.
+ *
+ * When npm installs a tarball, it ignores `directories.man` and links only the pages that `man` lists. The build
+ * generates the pages, so this script packs a copy whose package.json lists them all.
+ *
+ *     node scripts/pack.mjs DESTINATION
+ */
+import {execFileSync} from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {fileURLToPath} from 'node:url'
+
+const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
+const destination = path.resolve(process.argv[2] ?? '.')
+execFileSync(process.execPath, ['scripts/build.mjs', '--types'], {cwd: root, stdio: 'inherit'})
+
+const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
+const pages = fs.readdirSync(path.join(root, 'dist/man')).sort()
+pjson.man = pages.map((page) => `dist/man/${page}`)
+// npm 10 runs `prepare` despite --ignore-scripts, and the copy has no sources to build.
+delete pjson.scripts
+
+const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-pack-'))
+try {
+  // npm selects the packed files from these folders by the `files` field.
+  for (const name of new Set(pjson.files.map((pattern) => pattern.split('/')[0])))
+    fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true})
+  fs.writeFileSync(path.join(stage, 'package.json'), `${JSON.stringify(pjson, null, 2)}\n`)
+  execFileSync('npm', ['pack', '--silent', '--pack-destination', destination], {cwd: stage, stdio: 'inherit'})
+} finally {
+  fs.rmSync(stage, {force: true, recursive: true})
+}

@@ -1,0 +1,38 @@
+import {expect} from 'chai'
+
+import {FIRST_STEPS, TOPICS} from '../../src/cli/help-topics.js'
+import {allCommands, runCommand} from '../helpers/run-command.js'
+
+describe('help topics', () => {
+  it('every topic has a summary, and every summary belongs to a topic', async () => {
+    const topics = (await allCommands())
+      .filter(({hidden, hiddenAliases, id}) => !hidden && !hiddenAliases.includes(id))
+      .flatMap(({id}) => {
+        const words = id.split(':')
+        return words.slice(1).map((_, index) => words.slice(0, index + 1).join(' '))
+      })
+    expect(Object.keys(TOPICS)).to.have.members([...new Set(topics)])
+  })
+
+  it('every topic summary fits on one line of an 80-column terminal', async () => {
+    for (const [topic, summary] of Object.entries(TOPICS)) {
+      const {stdout} = await runCommand([...topic.split(' ').slice(0, -1), '--help'])
+      const line = stdout.split('\n').find((text) => text.startsWith(`  ${topic}  `) && text.endsWith(summary))
+      expect(line, topic).to.have.length.at.most(80)
+    }
+  })
+
+  it('the help of a topic starts with its summary', async () => {
+    const {stdout} = await runCommand(['vm', 'disk', '--help'])
+    expect(stdout.split('\n')[0]).to.equal(TOPICS['proxmox vm disk'])
+  })
+
+  it('the root help suggests only commands that exist', async () => {
+    const ids = (await allCommands()).map(({id}) => id.replaceAll(':', ' '))
+    const {stdout} = await runCommand(['--help'])
+    for (const [task, command] of Object.values(FIRST_STEPS).flat()) {
+      expect(stdout).to.match(new RegExp(`^  ${task} +homelab ${command}$`, 'm'))
+      expect(ids).to.include(command.replace(/ https:.*|^help (?=proxmox)/, ''))
+    }
+  })
+})

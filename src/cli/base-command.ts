@@ -3,6 +3,7 @@ import {shellWord} from '../domain/text/shell-words.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
 import {connect, loadContext} from './connect.js'
+import {booleanWithValue, takeJsonFields} from './flag-values.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
 import {wantsJson, type OutputFormat, type View} from './output/format.js'
 import {render} from './output/render.js'
@@ -26,6 +27,7 @@ import type {GuestType} from '../domain/guest.js'
 import type {TaskReport} from '../domain/task/task.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Typed} from './ask-missing.js'
+import type {CommandLine} from './usage-errors.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
@@ -46,6 +48,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   readonly runtime: Runtime = runtimeOf(this.config)
   readonly interruption = new Interruption()
   #flags: (GlobalFlags & TableFlags) | undefined
+  #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
   #exitCode = 0
   #isHandedOver = false
@@ -271,7 +274,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   protected get format(): OutputFormat {
     const {jq, json, output} = this.globals
-    return json || jq !== undefined ? 'json' : (output ?? 'table')
+    if (json || jq !== undefined) return 'json'
+    return output === undefined || output === 'wide' ? 'table' : output
   }
 
   /** False, because `_run` prints the JSON output instead of oclif. */
@@ -323,7 +327,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const input = options ?? (this.ctor as Interfaces.Input<F, B, A>)
-    const parsed = await this.#parseOrAsk<F, B, A>(
+    const parsed = await this.#parseWithFields<F, B, A>(
       {
         ...input,
         // The line above copies only the class's own static members, not inherited ones.
@@ -351,6 +355,29 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   /** Called with the user's answers, before the command continues. */
   protected async answered(_answers: Answers): Promise<void> {}
+
+  /** Accepts `--json a,b` in list, show and status commands. Others would report a wrong field only after making their change. */
+  async #parseWithFields<F extends Values, B extends Values, A extends Values>(
+    input: Interfaces.Input<F, B, A>,
+    argv: string[],
+    surplus?: string,
+  ): Promise<Interfaces.ParserOutput<F, B, A>> {
+    const flags = {...input.baseFlags, ...input.flags} as Interfaces.FlagInput
+    const hasFields = 'columns' in flags || /:(show|status)$/.test(this.id ?? '')
+    const line = hasFields ? takeJsonFields(argv, flags, surplus) : {argv}
+    this.#jsonFields = line.fields
+    const withValue = booleanWithValue(line.argv, flags)
+    if (withValue !== undefined) {
+      const {valueOfBoolean} = await import('./usage-errors.js')
+      this.fail(valueOfBoolean(withValue, this.#commandLine()))
+    }
+
+    return this.#parseOrAsk<F, B, A>(input, line.argv).catch((error: Error & {args?: string[]}) => {
+      const rejected = error.constructor.name === 'UnexpectedArgsError' ? (error.args ?? []) : []
+      if (!hasFields || line.fields !== undefined || surplus !== undefined || rejected.length !== 1) throw error
+      return this.#parseWithFields<F, B, A>(input, argv, rejected[0])
+    })
+  }
 
   async #parseOrAsk<F extends Values, B extends Values, A extends Values>(
     input: Interfaces.Input<F, B, A>,
@@ -410,7 +437,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       ...(this.#flags?.columns === undefined ? {} : {columns: this.#flags.columns}),
       ...(this.#flags?.sort === undefined ? {} : {sort: this.#flags.sort}),
       ...(stdout.isTTY && stdout.columns ? {terminalWidth: stdout.columns} : {}),
-      ...(this.#flags?.wide === true && {wide: true}),
+      ...(this.#jsonFields !== undefined && {fields: this.#jsonFields}),
+      wide: this.#flags?.wide === true || this.#flags?.output === 'wide',
       colored: wantsColor(stdout, this.runtime.env),
     })
     const output = this.unwrap(text)
@@ -430,15 +458,20 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   async #usageFailure(error: unknown): Promise<Failure> {
     const {failureOf} = await import('./usage-errors.js')
+    return failureOf(error, this.#commandLine())
+  }
+
+  #commandLine(): CommandLine {
     const id = (this.id ?? '').replaceAll(':', ' ')
     const flags = Object.entries({...this.ctor.flags, ...this.ctor.baseFlags}).flatMap(([name, flag]) =>
       flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],
     )
-    return failureOf(error, {
+    return {
       command: `${this.config.bin} ${id}`.trim(),
       flags,
       args: Object.keys(this.ctor.args),
-    })
+      argv: this.argv,
+    }
   }
 
   #trace(error: unknown): void {

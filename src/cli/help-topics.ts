@@ -1,8 +1,10 @@
+import {dictionary} from '../domain/dictionary.js'
+
 /** The first line of `homelab --help`. */
 export const PROGRAM_SUMMARY = 'Manage Proxmox VE, and back up, update and monitor your homelab.'
 
 /** The commands that `homelab --help` suggests, by heading. Each row is a task and its command, without the program name. */
-export const FIRST_STEPS: Readonly<Record<string, readonly (readonly [task: string, command: string])[]>> = {
+export const FIRST_STEPS: Readonly<Record<string, readonly (readonly [task: string, command: string])[]>> = dictionary({
   'MANAGE A CLUSTER': [
     ['Try a simulated cluster', 'simulator start'],
     ['Log in to your cluster', 'auth login https://pve1.lan:8006'],
@@ -24,10 +26,10 @@ export const FIRST_STEPS: Readonly<Record<string, readonly (readonly [task: stri
     ['List the global flags', 'help flags'],
     ['List the exit codes', 'help exit-codes'],
   ],
-}
+})
 
 /** The summary of every topic (a folder in `commands/`), for help, shell completion and the reference. */
-export const TOPICS: Readonly<Record<string, string>> = {
+export const TOPICS: Readonly<Record<string, string>> = dictionary({
   auth: 'Log in to a cluster, log out and check your privileges.',
   autopilot: 'Automate backups, restore tests, updates and monitoring.',
   'autopilot backup': 'Back up services, and verify or restore backups.',
@@ -97,4 +99,4 @@ export const TOPICS: Readonly<Record<string, string>> = {
   'proxmox vm tag': 'Manage VM tags.',
   simulator: 'Run a simulated Proxmox VE cluster for demos and tests.',
   'simulator fault': 'Inject failures into a simulated cluster.',
-}
+})

@@ -20,10 +20,30 @@ export async function main(load: Interfaces.LoadOptions, argv: string[]): Promis
   }
 }
 
-/** `vm list` is short for `proxmox vm list`. Only these words and flags are allowed at the start. */
+/** Expands short forms: `vm list` to `proxmox vm list`, `version`, `whoami`, and `api PATH`. */
 export function fullWords(argv: readonly string[]): string[] {
+  const [first, ...rest] = argv
+  if (first === 'version') return ['--version', ...rest]
+  if (first === 'whoami') return ['auth', 'status', ...rest]
   const isFull = /^(-|(auth|autopilot|completion|config|context|doctor|help|proxmox|simulator|top)\b)/
-  return argv[0] === undefined || isFull.test(argv[0]) ? [...argv] : ['proxmox', ...argv]
+  const words = first === undefined || isFull.test(first) ? [...argv] : ['proxmox', ...argv]
+  return words[0] === 'proxmox' && words[1] === 'api' ? ['proxmox', 'api', ...withMethod(words.slice(2))] : words
+}
+
+/** Accepts requests as `gh api` does: `/nodes` is `get /nodes`, and `/pools -X POST` is `post /pools`. */
+function withMethod(words: readonly string[]): readonly string[] {
+  const [first = '', ...rest] = words
+  if (/^(GET|POST|PUT|DELETE)$/.test(first)) return [first.toLowerCase(), ...rest]
+  // Without a slash, only the API's top-level names count, so that a mistyped command is still reported as one.
+  const isPath = (word: string) => /^(\/|(access|api2|cluster|nodes|pools|storage|version)(\/|$))/.test(word)
+  if (!isPath(first) && !(first.startsWith('-') && rest.some(isPath))) return words
+  for (const [index, word] of words.entries()) {
+    const count = word === '-X' || word === '--method' ? 2 : 1
+    const method = /^(?:-X|--method)[ =]?(get|post|put|delete)$/i.exec(words.slice(index, index + count).join(' '))?.[1]
+    if (method !== undefined) return [method.toLowerCase(), ...words.slice(0, index), ...words.slice(index + count)]
+  }
+
+  return ['get', ...words]
 }
 
 /** Cleans environment variables that oclif reads itself. Values from a text file may have a byte order mark and a line end. */

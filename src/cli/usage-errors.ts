@@ -1,7 +1,9 @@
 import {failure, type Failure} from '../domain/failure.js'
 import {oneLine} from '../domain/text/lines.js'
+import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
 import {CommandError} from './command-error.js'
+import {READING} from './hooks/other-words.js'
 
 export interface CommandLine {
   /** `homelab proxmox vm create` */
@@ -10,6 +12,8 @@ export interface CommandLine {
   readonly flags: readonly string[]
   /** Names of arguments. */
   readonly args: readonly string[]
+  /** The words typed after the command. */
+  readonly argv: readonly string[]
 }
 
 /** Names that other tools use for our flags. The first one that the command has is suggested. */
@@ -20,11 +24,15 @@ const FLAG_WORDS: readonly (readonly [typed: RegExp, meant: readonly string[]])[
   [/^(dest|destination|host|node|target|target-node)$/, ['to', 'node', 'selector node=…']],
   [/^(autostart|onboot|start-at-boot)$/, ['on-boot']],
   [/^(comment|desc|notes)$/, ['description', 'comment', 'notes']],
-  [/^(lines|tail)$/, ['limit']],
-  [/^(filter|where)$/, ['selector']],
+  [/^(L|lines|tail)$/, ['limit']],
+  [/^(field-selector|filter|where)$/, ['selector']],
+  [/^search$/, ['selector name~…']],
+  [/^sort-by$/, ['sort']],
+  [/^(w|watch)$/, ['follow']],
+  [/^([Ff]|field|raw-field)$/, ['data']],
   [/^running$/, ['selector status=running']],
   [/^stopped$/, ['selector status=stopped']],
-  [/^assume-yes$/, ['yes']],
+  [/^(assume-yes|confirm)$/, ['yes']],
   [/^format$/, ['output']],
   [/^gw$/, ['gateway']],
   [/^id$/, ['vmid']],
@@ -62,6 +70,57 @@ export function meantFlag(typed: string, flags: readonly string[]): string | und
   return known ?? closest(typed, alike, typed.length < 8 ? 1 : 2)
 }
 
+const JQ_HINT = 'use --jq EXPR to format the output; --json shows the available fields'
+
+/** A hint for a flag of gh or kubectl that has no equivalent flag here. */
+function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): string | undefined {
+  const verb = command.split(' ').at(-1) ?? ''
+  if (/^(-X|--method$)/.test(flag) && command.includes(' api '))
+    return 'the method is part of the command: homelab proxmox api get|post|put|delete PATH'
+  if (/^(-A|--all|--all-namespaces)$/.test(flag) && verb === 'list' && flags.includes('selector'))
+    return `omit ${flag}; the list already includes all nodes`
+  if (/^(-t|--template)$/.test(flag) && READING.has(verb)) return JQ_HINT
+  const isWatch = /^(-w|--watch|--follow)$/.test(flag) || (flag === '-f' && verb.endsWith('log'))
+  if (!isWatch) return undefined
+  if (command === 'homelab top') return `omit ${flag}; homelab top refreshes automatically`
+  // Repeating a command that changes something would be harmful.
+  if (!READING.has(verb)) return undefined
+  const words = [...command.split(' '), ...argv.filter((word) => word.split('=')[0] !== flag)]
+  const repeated = shellLine(words)
+  // watch passes its arguments to a shell, so quoted words need a second level of quotes.
+  const watch = `watch -n 2 ${repeated === words.join(' ') ? repeated : shellWord(repeated)}`
+  const top = / (vm|lxc|ct|node) (list|ls)$/.test(command) ? ', or for a live view: homelab top' : ''
+  return `to refresh every 2 seconds: ${watch}${top}`
+}
+
+/** A hint for a value of `--output` that kubectl or docker accept. */
+function foreignOutputHint(value: string, {flags}: CommandLine): string | undefined {
+  if (value.startsWith('custom-columns') && flags.includes('columns')) return 'use --columns a,b to choose the columns'
+  return /^(custom-columns|jsonpath|(go-)?template)|\{\{/.test(value) ? JQ_HINT : undefined
+}
+
+/** A hint for an argument that gh would take as the value of `--json` or `-q`. */
+function foreignValueHint(value: string, {argv}: CommandLine): string | undefined {
+  const before = argv[argv.lastIndexOf(value) - 1]
+  if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
+  return before === '--json' ? fieldsHint(value) : undefined
+}
+
+function fieldsHint(list: string): string | undefined {
+  return /^[a-z]\w*(,[a-z]\w*)*$/i.test(list) ? `to select fields, use --jq '{${list}}'` : undefined
+}
+
+/** The usage failure for a boolean flag with a value, such as `--dry-run=client`. */
+export function valueOfBoolean(word: string, line: CommandLine): Failure {
+  const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(word) ?? []
+  const isOff = /^(0|false|no|none|off)$/i.test(value)
+  const turnOff = line.flags.includes(`no-${name}`) ? `use --no-${name}` : `omit --${name}`
+  const fields = name === 'json' && !/^(true|false)$/.test(value) ? fieldsHint(value) : undefined
+  return failure('usage', `unexpected value for --${name}`, {
+    hint: fields ?? (isOff ? turnOff : `use --${name} without a value`),
+  })
+}
+
 interface OclifError extends Error {
   args?: {name?: string}[] | string[]
   flags?: string[]
@@ -87,7 +146,11 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
       const opposite = /^(?:un|no-?|non-?|not-)(.+)$/.exec(typed)?.[1]
       const name = line.args.find((arg) => arg === (ARGUMENT_WORDS.get(typed) ?? typed))
       const plural = flags.length === 1 ? '' : 's'
-      return failure('usage', `unknown flag${plural} ${flags.join(', ')}`, {
+      const message = `unknown flag${plural} ${flags.join(', ')}`
+      // A hint may repeat the command line, which must not contain other unknown flags.
+      const foreign = near === undefined && flags.length === 1 ? foreignFlagHint(flags[0] ?? '', line) : undefined
+      if (foreign !== undefined) return failure('usage', message, {hint: foreign})
+      return failure('usage', message, {
         hint: near
           ? `did you mean --${near}? ${help}`
           : opposite !== undefined && line.flags.includes(opposite)
@@ -103,21 +166,27 @@ function usageFailureOf(error: OclifError, line: CommandLine): Failure | undefin
       return failure('usage', `missing ${names.join(' and ')}`, {hint: help})
     }
 
-    case 'UnexpectedArgsError':
-      return failure('usage', `unexpected argument ${(error.args ?? []).map((arg) => `"${String(arg)}"`).join(', ')}`, {
+    case 'UnexpectedArgsError': {
+      const values = (error.args ?? []).map(String)
+      const message = `unexpected argument ${values.map((value) => `"${value}"`).join(', ')}`
+      const foreign = foreignValueHint(values[0] ?? '', line)
+      if (foreign !== undefined) return failure('usage', message, {hint: foreign})
+      return failure('usage', message, {
         hint: line.flags.includes('selector')
           ? `to filter: -l name=…, node=…, status=… or tag=…; ${help}`
           : line.args.length === 0
             ? `leave it out: ${line.command}; ${help}`
             : help,
       })
+    }
 
     case 'FlagInvalidOptionError': {
       const [, flag = '', value = '', options = ''] =
         /^Expected --(\S+?)=([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
       const near = closest(value, options.split(', '))
+      const foreign = flag === 'output' ? foreignOutputHint(value, line) : undefined
       return failure('usage', `--${flag}: invalid value "${value}"`, {
-        hint: `${near ? `did you mean ${near}? ` : ''}use one of ${options}`,
+        hint: foreign ?? `${near ? `did you mean ${near}? ` : ''}use one of ${options}`,
       })
     }
 

@@ -34,7 +34,7 @@ const SLOW_MODULES = ['http', 'node:fs/promises', 'node:http', 'node:perf_hooks'
 const VM_LIST = ['src/cli/main.ts', 'src/commands/proxmox/vm/list.ts']
 
 const STARTS = [
-  {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 268_000, files: 3},
+  {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 269_000, files: 3},
   {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 485_000, files: 5},
 ]
 

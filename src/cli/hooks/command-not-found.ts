@@ -103,8 +103,12 @@ class CommandTree {
       const commands = this.#commandsFor(topic, word, next)
       // for example `create vm web`, `vm add disk web`
       const inner = commands.length > 0 || COMMAND_WORDS.has(word) ? this.#topic(topic, next) : undefined
-      if (inner !== undefined && (topic.length === 0 || inner.length > topic.length))
-        return this.meant([...topic, next, word, ...rest.slice(1)])
+      if (inner !== undefined && (topic.length === 0 || inner.length > topic.length)) {
+        // In `get snapshots db`, the name belongs to a guest and not to a snapshot.
+        const verb = word === 'get' && /^(backup|snapshot)s$/.test(next) ? 'list' : word
+        return this.meant([...topic, next, verb, ...rest.slice(1)])
+      }
+
       // a typo
       const [found = ''] = commands
       if (this.#isTopic(found.split(' '))) {

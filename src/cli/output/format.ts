@@ -1,7 +1,8 @@
 import type {Column} from './columns.js'
 
-export const OUTPUT_FORMATS = ['table', 'json', 'yaml', 'csv', 'name'] as const
-export type OutputFormat = (typeof OUTPUT_FORMATS)[number]
+export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml', 'csv', 'name'] as const
+/** `-o wide` is a table with `--wide`. */
+export type OutputFormat = Exclude<(typeof OUTPUT_FORMATS)[number], 'wide'>
 
 /** Detects JSON output without parsing, for errors in the command line itself. */
 export function wantsJson(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {
@@ -9,7 +10,7 @@ export function wantsJson(argv: readonly string[], env: Readonly<Record<string, 
   const words = end === -1 ? argv : argv.slice(0, end)
   let output = env['HOMELAB_OUTPUT']
   for (const [i, word] of words.entries()) {
-    if (word === '--json' || word === '--jq' || word.startsWith('--jq=')) return true
+    if (/^--(json|jq)(=|$)/.test(word)) return true
     if (word === '--output' || /^-[qvny]*o$/.test(word)) output = words[i + 1]
     else if (word.startsWith('--output=')) output = word.slice('--output='.length)
     else output = /^-[qvny]*o=?(.+)$/.exec(word)?.[1] ?? output

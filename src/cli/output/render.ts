@@ -10,6 +10,8 @@ import type {OutputFormat, View} from './format.js'
 export interface RenderOptions {
   readonly format: OutputFormat
   readonly jq?: string
+  /** The JSON fields to keep; they are selected before `jq` runs. */
+  readonly fields?: readonly string[]
   readonly columns?: readonly string[]
   readonly sort?: string
   readonly header: boolean
@@ -24,7 +26,7 @@ export interface RenderOptions {
 
 /**
  * Formats a command's result for stdout.
- * @returns the text, or a usage failure for an unknown column or an invalid jq program
+ * @returns the text, or a usage failure for an unknown column or field, or an invalid jq program
  */
 export async function render<Row>(
   value: object,
@@ -38,7 +40,17 @@ export async function render<Row>(
   if (selected.isErr()) return err(selected.error)
   const sorted = sortRows(rows, columns, options.sort)
   if (sorted.isErr()) return err(sorted.error)
-  const result = rows === value ? sorted.value : value
+  let result = rows === value ? sorted.value : value
+  if (options.fields !== undefined) {
+    const {selectFields} = await import('./fields.js')
+    const reduced = selectFields(
+      result,
+      options.fields,
+      columns.map(({key}) => key),
+    )
+    if (reduced.isErr()) return err(reduced.error)
+    result = reduced.value
+  }
 
   if (options.jq !== undefined) {
     const {runJq} = await import('./jq.js')

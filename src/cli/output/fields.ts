@@ -1,0 +1,31 @@
+import {ok, type Result} from 'neverthrow'
+
+import {fail, type Failure} from '../../domain/failure.js'
+import {closest} from '../../domain/text/suggest.js'
+
+/**
+ * Keeps the top-level fields that `--json a,b` names, in an object or in each row of a list.
+ * @param columnKeys the paths of a list's columns; these fields are valid even if no row has them
+ * @returns the reduced result, or a usage failure for an unknown field
+ */
+export function selectFields(
+  result: object,
+  fields: readonly string[],
+  columnKeys: readonly string[],
+): Result<object, Failure> {
+  const isList = Array.isArray(result)
+  const rows = (isList ? result : [result]) as readonly Record<string, unknown>[]
+  const declared = isList ? columnKeys.map((key) => key.replace(/\..*/, '')) : []
+  const known = [...new Set([...declared, ...rows.flatMap((row) => Object.keys(row))])]
+  const unknown = fields.find((field) => !known.includes(field))
+  if (unknown !== undefined && known.length > 0) {
+    const near = closest(unknown, known)
+    return fail('usage', `--json: the result has no field "${unknown}"`, {
+      hint: `${near ? `did you mean ${near}? ` : ''}fields: ${known.join(', ')}`,
+      details: {flag: 'json', value: unknown, known},
+    })
+  }
+
+  const selected = rows.map((row) => Object.fromEntries(fields.map((field) => [field, row[field]])))
+  return ok(isList ? selected : (selected[0] ?? {}))
+}

@@ -74,7 +74,8 @@ async function describeCommands(stage) {
   fs.writeFileSync(path.join(stage, 'oclif.manifest.json'), JSON.stringify({commands, version: pjson.version}))
   fs.writeFileSync(path.join(stage, 'dist/help.json'), JSON.stringify(details))
   const visible = described.filter(({hidden}) => !hidden)
-  const topics = createRequire(import.meta.url)(path.join(stage, 'dist/cli/help-topics.cjs')).TOPICS
+  const {TOPICS} = createRequire(import.meta.url)(path.join(stage, 'dist/cli/help-topics.cjs'))
+  const topics = Object.fromEntries(TOPICS)
   fs.writeFileSync(path.join(stage, 'dist/completion.json'), JSON.stringify({...vocabulary(visible), topics}))
   await writeReference(path.join(stage, 'dist'), {commands: visible, pjson, topics})
 }

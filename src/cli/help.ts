@@ -40,7 +40,7 @@ export class ProgramHelp extends Help {
   protected override async showRootHelp(): Promise<void> {
     const {bin} = this.config
     const topics = this.sortedTopics.filter(({name}) => !name.includes(':'))
-    const commands = this.sortedCommands.filter(({id}) => !id.includes(':') && TOPICS[id] === undefined)
+    const commands = this.sortedCommands.filter(({id}) => !id.includes(':') && !TOPICS.has(id))
     const width = Math.max(...Object.values(FIRST_STEPS).flatMap((rows) => rows.map(([task]) => task.length)))
     const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) =>
       this.section(heading, rows.map(([task, command]) => `${task.padEnd(width)}  ${bin} ${command}`).join('\n')),
@@ -61,7 +61,7 @@ export class ProgramHelp extends Help {
 
 /** oclif derives the topics from the command names, and would describe each with the summary of its first command. */
 function withSummary(topic: Interfaces.Topic): Interfaces.Topic {
-  return {...topic, description: TOPICS[topic.name.replaceAll(':', ' ')] ?? ''}
+  return {...topic, description: TOPICS.get(topic.name.replaceAll(':', ' ')) ?? ''}
 }
 
 /** Usage, description and examples, then the flags by group, without the global flags. */

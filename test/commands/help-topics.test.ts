@@ -11,11 +11,11 @@ describe('help topics', () => {
         const words = id.split(':')
         return words.slice(1).map((_, index) => words.slice(0, index + 1).join(' '))
       })
-    expect(Object.keys(TOPICS)).to.have.members([...new Set(topics)])
+    expect([...TOPICS.keys()]).to.have.members([...new Set(topics)])
   })
 
   it('every topic summary fits on one line of an 80-column terminal', async () => {
-    for (const [topic, summary] of Object.entries(TOPICS)) {
+    for (const [topic, summary] of TOPICS) {
       const {stdout} = await runCommand([...topic.split(' ').slice(0, -1), '--help'])
       const line = stdout.split('\n').find((text) => text.startsWith(`  ${topic}  `) && text.endsWith(summary))
       expect(line, topic).to.have.length.at.most(80)
@@ -24,7 +24,7 @@ describe('help topics', () => {
 
   it('the help of a topic starts with its summary', async () => {
     const {stdout} = await runCommand(['vm', 'disk', '--help'])
-    expect(stdout.split('\n')[0]).to.equal(TOPICS['proxmox vm disk'])
+    expect(stdout.split('\n')[0]).to.equal(TOPICS.get('proxmox vm disk'))
   })
 
   it('the root help suggests only commands that exist', async () => {

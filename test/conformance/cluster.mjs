@@ -1,36 +1,31 @@
 /**
- * Plays recorded exchanges with a real three-node cluster against a simulated one and says how far the answers agree.
+ * Replays the recordings of a three-node cluster against the simulator's sources, and reports how many responses match.
  *
- *     node --import tsx scripts/compare-cluster.mjs FOLDER [--only TEXT] [--show-mismatches N]
+ *     npm run conformance:cluster -- [--only TEXT] [--show-mismatches N]
  *
- * FOLDER holds the recordings (`*.json`; they are no part of this package). Each is played by itself, on the simulator's sources: guests, HA resources and
- * dead nodes that were there before its first request are taken from its own first answers, requests are sent at the recorded moments of a stepped clock,
- * and what happened to nodes meanwhile is done to the simulated ones. Levels: L1 status; L2 and texts (reason, message, errors, exit status); L3 and shape
- * (the same keys with the same types). Values are not compared. Exit: 0 the run was made; 2 it could not be.
+ * Each recording gets a new simulator. Its initial guests, HA resources and offline nodes are derived from the first
+ * recorded responses. Requests and node failures happen at their recorded times, on a simulated clock.
+ * README.md defines the levels L1 to L3.
  */
 import {readdirSync, readFileSync} from 'node:fs'
 import https from 'node:https'
 import path from 'node:path'
+import {fileURLToPath} from 'node:url'
 import {parseArgs} from 'node:util'
 
-const {values: options, positionals} = parseArgs({
-  allowPositionals: true,
+const {values: options} = parseArgs({
   options: {
     only: {default: '', type: 'string'},
     'show-mismatches': {default: '0', type: 'string'},
   },
 })
-const [folder] = positionals
-if (folder === undefined) {
-  process.stderr.write('usage: node --import tsx scripts/compare-cluster.mjs FOLDER [--only TEXT]\n')
-  process.exit(2)
-}
+const folder = fileURLToPath(new URL('recordings/cluster', import.meta.url))
 
-const {startSimulator} = await import('../src/simulator/start-simulator.ts')
-const {recordedCluster} = await import('../src/simulator/fixtures/recorded.ts')
-const {makeCsrfToken, makeTicket} = await import('../src/simulator/access/tickets.ts')
+const {startSimulator} = await import('../../src/simulator/start-simulator.ts')
+const {recordedCluster} = await import('../../src/simulator/fixtures/recorded.ts')
+const {makeCsrfToken, makeTicket} = await import('../../src/simulator/access/tickets.ts')
 const MIB = 1024 ** 2
-/** Time goes on in steps of so much, and a request that is not answered after so long waits for it. */
+/** The simulated clock advances in steps of this size. */
 const STEP_SECONDS = 0.1
 const SETTLE_MS = 40
 const HA_SECONDS = 45.5
@@ -40,7 +35,7 @@ const pause = (ms) =>
     setTimeout(resolve, ms)
   })
 
-/** The recordings with the moment each began, which their tasks tell. */
+/** Reads the recordings, and derives the start time of each from its first UPID. */
 function readRecordings() {
   return readdirSync(folder)
     .filter((name) => name.endsWith('.json'))
@@ -56,7 +51,7 @@ const UPID_TIME = /^UPID:\w+:\w+:\w+:(\w+)/
 const LISTING = /^\/cluster\/resources(\?type=vm)?$/
 const answered = (step) => step.url && step.status === 200
 
-/** The last list of guests before a recording began, from whatever recording. */
+/** Returns the latest guest list that any recording contains from before the given time. */
 function listingBefore(recordings, began) {
   const listings = recordings.flatMap((other) =>
     other.steps
@@ -66,7 +61,7 @@ function listingBefore(recordings, began) {
   return listings.filter(({at}) => at <= began).sort((a, b) => b.at - a.at)[0]?.entries ?? []
 }
 
-/** What was there before a recording's first request. */
+/** Builds the cluster state before the first request of a recording. */
 function startingFixture({steps, began}, recordings) {
   const answers = steps.filter((step) => answered(step))
   const seen = answers.find((step) => LISTING.test(step.url))
@@ -97,7 +92,7 @@ function startingFixture({steps, began}, recordings) {
   return {...recordedCluster, guests, volumes: [...recordedCluster.volumes, ...namedFiles(steps)]}
 }
 
-/** Where guests are the first time somebody says so, by VMID. */
+/** Maps each VMID to the first node on which the recording shows the guest. */
 function firstPlaces(steps) {
   const places = new Map()
   const note = (vmid, place) => {
@@ -123,7 +118,7 @@ function firstPlaces(steps) {
   return places
 }
 
-/** ISO images and templates that requests name and that must have been there, because their tasks or changes succeeded. */
+/** Returns the ISO images and templates that must have existed, because requests that used them succeeded. */
 function namedFiles(steps) {
   const ended = new Map(
     steps
@@ -176,7 +171,7 @@ function configOf(entry, answers, {steps, text}) {
   }
 }
 
-/** HA resources a recording shows without having made them. */
+/** Adds the HA resources that a recording lists but does not create. */
 function seedResources(world, steps) {
   const shown = steps.find((step) => step.url === '/cluster/ha/status/current' && step.status === 200)
   const made = new Set(steps.slice(0, steps.indexOf(shown)).map((step) => step.form?.sid))
@@ -204,7 +199,7 @@ function seedResources(world, steps) {
   }
 }
 
-/** Tasks that lists show, begun before the recording, and backup jobs nobody made in it. */
+/** Adds the tasks and backup jobs that existed before the recording started. */
 function seedHistory(world, {steps, began}) {
   const answers = steps.filter((step) => answered(step) && step.method === 'GET')
   const tasks = answers
@@ -228,7 +223,7 @@ function seedHistory(world, {steps, began}) {
   for (const {id, 'next-run': _, ...job} of jobs) if (!made.has(id)) world.store.of('backupJobs').put(id, {id, ...job})
 }
 
-/** HA resources a status shows on their way out, though no request removed them: somebody did off the record. */
+/** Removes the HA resources that were deleted on the real cluster without a recorded request. */
 function removeResources(world, step) {
   if (step.url !== '/cluster/ha/status/current' || step.status !== 200) return
   for (const {sid, state} of step.json.data) if (state === 'deleting') world.store.of('haResources').delete(sid)
@@ -258,7 +253,7 @@ async function happen(sim, comment) {
   }
 }
 
-/** What a request logs in with; `note` tells how it does that wrongly. */
+/** Returns the authentication headers of a step. Its `note` says which credentials are invalid on purpose. */
 function headersFor(world, {auth, note = ''}) {
   if (!auth && note.includes('wrong token'))
     return {Authorization: 'PVEAPIToken=root@pam!t1=00000000-0000-0000-0000-000000000000'}
@@ -311,12 +306,12 @@ function send(url, method, form, headers) {
 
 const NO_ANSWER = 'no HTTP response'
 
-/** Texts without what differs from run to run. */
+/** Returns the messages of a response, with the values that differ between runs masked. */
 const plain = (text) =>
   String(text ?? '')
     .replaceAll(/UPID:[^\s"']+/g, 'UPID')
     .replaceAll(/\.tmp\.\d+/g, '.tmp.#')
-    // the recorded resolver had bad moments
+    // DNS lookups on the recorded cluster failed intermittently.
     .replace(/^(no HTTP response).*/, '$1')
     .replace('Temporary failure in name resolution', 'Name or service not known')
 
@@ -329,7 +324,7 @@ function texts({reason, json}) {
   ])
 }
 
-/** The types of a value; the elements of a list count as one. */
+/** Collects the JSON types of a value. The items of a list are merged. */
 function shape(value, at, out) {
   const kind = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value
   if (kind === 'array') {
@@ -344,10 +339,10 @@ function shape(value, at, out) {
   return out
 }
 
-/** What depends on the recorded host's own software. */
+/** Keys that depend on the software of the recorded server. */
 const OPAQUE = /\/(?:proxmox-support|blockstat|boot-info|flags|lock)$/
 
-/** The time of a recording on the simulated clock, which moves only from here. */
+/** Advances the simulated clock along the timeline of a recording. */
 class Course {
   now = 0
   pending = new Set()
@@ -364,21 +359,21 @@ class Course {
   async advanceTo(moment) {
     while (moment - this.now > STEP_SECONDS) {
       await this.advance(STEP_SECONDS)
-      // answers that were due go out before time goes on
+      // Let due responses arrive before the clock advances.
       if (this.pending.size > 0) await pause(1)
     }
 
     if (moment > this.now) await this.advance(moment - this.now)
   }
 
-  /** Sends a request, and lets it come as far as it does without time passing. */
+  /** Lets a request proceed as far as it can without advancing the clock. */
   async begin(exchange) {
     this.pending.add(exchange)
     void exchange.then(() => this.pending.delete(exchange))
     await Promise.race([exchange, pause(SETTLE_MS)])
   }
 
-  /** Lets time pass until these have been answered. */
+  /** Advances the clock until these requests have responses. */
   async finish(exchanges) {
     while (exchanges.some((exchange) => this.pending.has(exchange))) {
       await this.advance(STEP_SECONDS)
@@ -394,7 +389,7 @@ async function play(recording, recordings) {
   seedResources(sim.world, steps)
   seedHistory(sim.world, recording)
   for (const node of dead) sim.world.store.of('nodes').update(node, {expired: true})
-  // time for the HA managers to look around
+  // The HA managers need several rounds to reach a steady state.
   await sim.advance(HA_SECONDS)
   const course = new Course(sim)
   const running = []
@@ -405,7 +400,7 @@ async function play(recording, recordings) {
     const start = step.t - (step.ms ?? 0) / 1000
     await course.finish(running.filter((other) => other.end <= start + 0.05).map((other) => other.done))
     await course.advanceTo(start + late)
-    // who is late moves what follows, so that the distances stay
+    // A late step delays all later steps, which preserves the intervals between them.
     late = course.now - start
     if (step.comment !== undefined) {
       const [, size, race] = /^the next (\d+) requests were sent at the same moment: (.*)/.exec(step.comment) ?? []
@@ -431,7 +426,7 @@ async function exchange(sim, step, index, {upids, score, misses, bases, races, c
   const url = step.url.replaceAll(/UPID[^/?&]*/g, (encoded) =>
     encodeURIComponent(knownUpid(sim.world, upids, decodeURIComponent(encoded))),
   )
-  // the task of a race may be on another node than the recorded one
+  // After a race, the task may run on a different node than in the recording.
   const [, asked, recorded] = /^\/nodes\/(\w+)\/tasks\/UPID%3A(\w+)%3A/.exec(step.url) ?? []
   const taskNode = /UPID%3A(\w+)%3A/.exec(url)?.[1]
   const at = asked === recorded ? url.replace(/^\/nodes\/\w+(?=\/tasks\/UPID)/, `/nodes/${taskNode}`) : url
@@ -444,7 +439,7 @@ async function exchange(sim, step, index, {upids, score, misses, bases, races, c
 
   const ask = () => send(`${base}/api2/json${at}`, step.method ?? 'GET', step.form, headers)
   let answer = await ask()
-  // a task may take a little longer than the recorded one
+  // A simulated task may take slightly longer than the recorded task.
   for (let tries = 0; step.json?.data?.exitstatus && answer.json?.data?.status === 'running' && tries < 200; tries++) {
     await course.advance(STEP_SECONDS)
     answer = await ask()
@@ -456,7 +451,7 @@ async function exchange(sim, step, index, {upids, score, misses, bases, races, c
   if (race.runners.length === race.size) settle(race.runners, {upids, score, misses})
 }
 
-/** Who wins a race is chance: each recorded outcome is compared with the answer that comes nearest to it. */
+/** The winner of a race is random, so each recorded response is compared with the most similar simulated response. */
 function settle(runners, report) {
   const left = runners.map(({answer}) => answer)
   for (const {step, index} of runners) {
@@ -468,7 +463,7 @@ function settle(runners, report) {
   }
 }
 
-/** A race is lost at the check or at the writing of the file. */
+/** A request loses a VMID race either at the existence check or when it writes the config file. Both count as equal. */
 const raceText = (answer) =>
   texts(answer)
     .replaceAll(/unable to create (?:VM|CT) \d+ - /g, '')

@@ -64,6 +64,13 @@ export const patches = [
     texts: [["await import('wsl-utils')", "require('wsl-utils')"]],
   },
   {
+    // The defaults import the loaders for JavaScript, TypeScript and YAML. src/config/project-file.ts uses none of them.
+    file: /cosmiconfig[\\/]dist[\\/]ExplorerSync\.js$/,
+    importer: 'cosmiconfig',
+    module: 'ExplorerSync.js',
+    texts: [['require("./defaults")', '{}']],
+  },
+  {
     // It copies the rest of its input for every byte it reads, and its output for every byte it writes: minutes for some thousand guests.
     file: /jq-wasm[\\/]dist[\\/]build[\\/]jq\.js$/,
     importer: 'jq-wasm',

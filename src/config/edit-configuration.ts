@@ -48,7 +48,9 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
         .mapErr(configurationFailure)
     const edited = edit(document)
     if (edited.isErr()) return err(edited.error)
-    const after = document.toString({flowCollectionPadding: false, lineWidth: 0})
+    const after = target.endsWith('.json')
+      ? `${JSON.stringify(document, undefined, 2)}\n`
+      : document.toString({flowCollectionPadding: false, lineWidth: 0})
     const checked = parseText(after, folders)
     if (checked.isErr()) return err(configurationFailure(checked.error))
     if (after !== before) replaceFile(target, after, environment.unique())

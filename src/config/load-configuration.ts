@@ -5,9 +5,10 @@ import type {CreationDefaults} from '../domain/create/defaults.js'
 import type {Failure} from '../domain/failure.js'
 import {holdsSecret, type Configuration, type ContextSettings, type FileSettings} from './configuration.js'
 import {guardFile, guardProjectFile, guardSecretFile} from './file-guard.js'
-import {projectFile, stateFolder, userFile, type AppEnvironment} from './locations.js'
+import {stateFolder, userFile, type AppEnvironment} from './locations.js'
 import {configurationFailure, type Problem} from './problem.js'
 import {isApproved, unapprovedParts, withoutUnapproved} from './project-approval.js'
+import {projectFile} from './project-file.js'
 import {SettingsCache, stampOf} from './settings-cache.js'
 
 /** Merges the user file and the closest project file, and reports the problems of both. Missing files are allowed. */
@@ -63,7 +64,7 @@ async function readSettings(
     const cached = cache.get(file, stamp)
     if (cached) return ok(cached)
     const {readSettingsFile} = await import('./read-settings-file.js')
-    const settings = await readSettingsFile({file, home: environment.home})
+    const settings = readSettingsFile({file, home: environment.home})
     if (settings.isErr()) return settings
     if (holdsSecret(settings.value)) {
       const open = guardSecretFile(file, environment.uid)

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 
 /** Determines the config and state folders. */
@@ -18,8 +17,6 @@ export interface AppEnvironment {
   /** Returns a text that no other process uses at this time, for names of temporary files. */
   unique(): string
 }
-
-const PROJECT_FILES = ['.homelab.yaml', 'homelab.yaml'] as const
 
 /** The folder of the user's configuration: `HOMELAB_CONFIG_DIR`, else the system's usual place. */
 export function configFolder({configDir, cwd, env}: AppEnvironment): string {
@@ -41,20 +38,4 @@ export function stateFolder(environment: AppEnvironment): string {
   const {cwd, dataDir, env} = environment
   if (env.HOMELAB_STATE_DIR) return path.resolve(cwd, env.HOMELAB_STATE_DIR)
   return env.HOMELAB_CONFIG_DIR ? path.join(configFolder(environment), 'state') : dataDir
-}
-
-/** The closest project file; undefined if there is none, or if project files are ignored. */
-export function projectFile(environment: AppEnvironment): string | undefined {
-  if (environment.ignoreProject === true) return undefined
-  const user = userFile(environment)
-  return projectCandidates(environment.cwd).find((file) => file !== user && fs.existsSync(file))
-}
-
-/** Returns the paths at which a project file may be: in the working folder and its parents, the closest first. */
-export function projectCandidates(cwd: string): string[] {
-  const candidates: string[] = []
-  for (let folder = path.resolve(cwd); ; folder = path.dirname(folder)) {
-    candidates.push(...PROJECT_FILES.map((name) => path.join(folder, name)))
-    if (folder === path.dirname(folder)) return candidates
-  }
 }

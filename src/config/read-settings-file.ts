@@ -1,7 +1,6 @@
 import {createHash} from 'node:crypto'
 import {readFileSync} from 'node:fs'
-import {cosmiconfig} from 'cosmiconfig'
-import {err, type Result} from 'neverthrow'
+import type {Result} from 'neverthrow'
 
 import {decodeText} from '../domain/text/decode.js'
 import type {FileSettings} from './configuration.js'
@@ -9,17 +8,12 @@ import {parseText} from './format/parse-text.js'
 import type {Problem} from './problem.js'
 import type {Folders} from './format/settings-of.js'
 
-/** Reads a configuration file. This function has a separate module, so that cosmiconfig, yaml and zod are loaded only if a file has changed. */
-export async function readSettingsFile(folders: Folders): Promise<Result<FileSettings, Problem[]>> {
-  const explorer = cosmiconfig('homelab', {
-    cache: false,
-    // The file is read as bytes, because the parser needs positions, and the encoding may not be UTF-8.
-    loaders: {'.yaml': (file: string) => ({bytes: readFileSync(file)})},
-    searchPlaces: [],
-  })
-  const found = await explorer.load(folders.file)
-  if (found === null) return err([{file: folders.file, message: 'cannot be read', remedy: 'check the file'}])
-  const bytes = found.isEmpty ? new Uint8Array() : (found.config as {bytes: Uint8Array}).bytes
+/**
+ * Reads and validates a YAML or JSON config file. Throws if the file cannot be read. This is a separate module so that
+ * yaml and zod are loaded only when a file has changed.
+ */
+export function readSettingsFile(folders: Folders): Result<FileSettings, Problem[]> {
+  const bytes = readFileSync(folders.file)
   return decodeText(bytes, folders.file)
     .mapErr(({hint = '', message}): Problem[] => [{file: folders.file, message, remedy: hint}])
     .andThen((text) => parseText(text, folders))

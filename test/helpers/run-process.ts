@@ -15,10 +15,11 @@ export interface ProcessOutcome {
 export async function runProcess(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,
+  cwd?: string,
 ): Promise<ProcessOutcome> {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-process-'))
   const child = spawn(RUNTIME, [PROGRAM, ...argv], {
-    cwd: home,
+    cwd: cwd ?? home,
     env: {PATH: process.env.PATH, HOME: home, HOMELAB_CONFIG_DIR: home, ...env},
     stdio: ['ignore', 'pipe', 'pipe'],
   })

@@ -7,7 +7,7 @@ import {bundle} from '../../scripts/bundle.mjs'
 const TOO_HEAVY = [
   '@inquirer/',
   '@peculiar/',
-  'cosmiconfig/',
+  'cosmiconfig/dist/loaders.js',
   'fdir/',
   'hono/',
   'jq-wasm/',
@@ -35,7 +35,7 @@ const VM_LIST = ['src/cli/main.ts', 'src/commands/proxmox/vm/list.ts']
 
 const STARTS = [
   {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 268_000, files: 3},
-  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 485_000, files: 5},
+  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 499_000, files: 5},
 ]
 
 interface Closure {
@@ -111,6 +111,11 @@ describe('start-up', () => {
 
   it('has the cache of compiled code before anything else is loaded', () => {
     expect(staticClosure(metafile, ['src/cli/process/code-cache.ts']).bytes).to.be.at.most(10_000)
+  })
+
+  it('bundles no code of cosmiconfig that executes config files', () => {
+    const sources = Object.keys(metafile.inputs)
+    expect(sources.filter((source) => /cosmiconfig\/dist\/(index|loaders)\.js$/.test(source))).to.deep.equal([])
   })
 
   it('sees what a command does load', () => {

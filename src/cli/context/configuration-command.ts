@@ -14,8 +14,9 @@ import {
   type NewLogin,
 } from '../../config/contexts.js'
 import {loadConfiguration, loadProjectFile} from '../../config/load-configuration.js'
-import {projectFile, stateFolder, userFile} from '../../config/locations.js'
+import {stateFolder, userFile} from '../../config/locations.js'
 import {approve, isApproved} from '../../config/project-approval.js'
+import {projectFile} from '../../config/project-file.js'
 import {resolveContext} from '../../config/resolve-context.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'

@@ -4,7 +4,7 @@ import path from 'node:path'
 
 import {setCurrentContext} from '../../../src/config/contexts.js'
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
-import {projectCandidates, stateFolder} from '../../../src/config/locations.js'
+import {stateFolder} from '../../../src/config/locations.js'
 import {resolveContext} from '../../../src/config/resolve-context.js'
 import {approve} from '../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
@@ -232,17 +232,6 @@ contexts:
     )._unsafeUnwrapErr()
     expect(failed.message).to.include('2 problems').and.to.include('config.yaml:1:1').and.to.include('homelab.yaml:1:1')
     expect(failed.details?.problems).to.have.lengthOf(2)
-  })
-
-  it('looks for project files upward to the root, the hidden name first', () => {
-    expect(projectCandidates('/a/b')).to.deep.equal([
-      '/a/b/.homelab.yaml',
-      '/a/b/homelab.yaml',
-      '/a/.homelab.yaml',
-      '/a/homelab.yaml',
-      '/.homelab.yaml',
-      '/homelab.yaml',
-    ])
   })
 
   it('keeps state where it is told to', () => {

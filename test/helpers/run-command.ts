@@ -1,5 +1,5 @@
 import {type Command, Config, type Interfaces, Plugin, run, settings} from '@oclif/core'
-import {captureOutput} from '@oclif/test'
+import {captureOutput, runCommand as runOclifCommand} from '@oclif/test'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -110,10 +110,7 @@ async function execute(
   }
 
   try {
-    const captured = await captureOutput(async () => run(fullWords(argv), await sourcesFor(runtime)), {
-      stripAnsi: options.stripAnsi ?? true,
-      testNodeEnv: 'production',
-    })
+    const captured = await runAndCapture(fullWords(argv), await sourcesFor(runtime), options.stripAnsi ?? true)
     if (captured.error) {
       const exit = (captured.error as Error & {oclif?: {exit?: number}}).oclif?.exit
       if (exit === undefined) throw captured.error
@@ -132,6 +129,17 @@ async function execute(
     process.exitCode = savedExitCode
     if (options.configDir === undefined) fs.rmSync(configDir, {recursive: true, force: true, maxRetries: 10})
   }
+}
+
+/**
+ * Runs a command with `runCommand` from @oclif/test. That function joins the arguments and splits them again, so each
+ * argument is quoted. Its syntax cannot escape a double quote, so such arguments go to oclif directly.
+ */
+function runAndCapture(argv: string[], config: Config, stripAnsi: boolean): ReturnType<typeof captureOutput> {
+  const options = {stripAnsi, testNodeEnv: 'production'}
+  if (argv.some((argument) => argument.includes('"'))) return captureOutput(() => run(argv, config), options)
+  const quoted = argv.map((argument) => `"${argument}"`)
+  return runOclifCommand(quoted, config, options)
 }
 
 /** What oclif uses instead of a build: the commands in src. It would sort all of them again for each command line. */

@@ -49,6 +49,7 @@ describe('the first hour', () => {
     const executablePath = spawnSync('sh', ['-c', 'command -v chromium'], {encoding: 'utf8'}).stdout.trim()
     browser = await chromium.launch({executablePath, chromiumSandbox: false})
     mail = new SMTPServer({
+      disableReverseLookup: true,
       authOptional: true,
       disabledCommands: ['STARTTLS'],
       onData(stream, {envelope}, done) {

@@ -264,6 +264,7 @@ describe('channels', () => {
     const mails: string[] = []
     const logins: string[] = []
     const server = new SMTPServer({
+      disableReverseLookup: true,
       authOptional: true,
       disabledCommands: ['STARTTLS'],
       allowInsecureAuth: true,
@@ -314,6 +315,7 @@ describe('channels', () => {
       logins = []
       mails = 0
       server = new SMTPServer({
+        disableReverseLookup: true,
         ...{key: own.key, cert: own.cert, authOptional: true},
         onAuth: ({username}, _session, done) => (logins.push(String(username)), done(null, {user: username})),
         onRcptTo: ({address}, _session, done) =>

@@ -13,6 +13,8 @@ import {join} from 'node:path'
 import {fileURLToPath} from 'node:url'
 
 const bin = fileURLToPath(new URL('../bin/run.js', import.meta.url))
+/** Set STANDALONE to the path of the standalone binary to run the demo with it. */
+const [program, ...programArgs] = process.env.STANDALONE ? [process.env.STANDALONE] : [process.execPath, bin]
 const manifest = fileURLToPath(new URL('../oclif.manifest.json', import.meta.url))
 const folder = fs.mkdtempSync(join(tmpdir(), 'homelab-demo-'))
 // The demo's own configuration: the cluster of whoever runs it is never touched.
@@ -67,7 +69,7 @@ try {
 
 function homelab(line, accepted, options) {
   process.stdout.write(`\n$ homelab ${line}\n`)
-  return run(process.execPath, [bin, ...line.split(' ')], accepted, options)
+  return run(program, [...programArgs, ...line.split(' ')], accepted, options)
 }
 
 /** Copies the photos to a disk and to an S3 server, loses the computer with its disks, and starts from nothing. */
@@ -95,7 +97,9 @@ async function copies() {
     show('further places for the photos', places)
     await homelab('autopilot backup run photos')
     await homelab('autopilot recovery-kit --yes')
-    const kit = JSON.parse(execFileSync(process.execPath, [bin, 'autopilot', 'recovery-kit', '--yes', '--json'], {env}))
+    const kit = JSON.parse(
+      execFileSync(program, [...programArgs, 'autopilot', 'recovery-kit', '--yes', '--json'], {env}),
+    )
     await homelab('autopilot status --lost home', [0, 10])
 
     for (const name of ['backups', 'usb', 'photos', 'cloud.password', 'cloud.env', 'ca.pem'])
@@ -127,7 +131,7 @@ async function helpers() {
 /** On a terminal it stays until Ctrl-C. */
 async function dashboard() {
   process.stdout.write('\n$ homelab autopilot serve\n')
-  const child = spawn(process.execPath, [bin, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
+  const child = spawn(program, [...programArgs, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
     env,
     stdio: ['inherit', 'pipe', 'inherit'],
   })
@@ -210,6 +214,7 @@ async function startMailServer() {
   const {SMTPServer} = await import('smtp-server')
   const mails = []
   const server = new SMTPServer({
+    disableReverseLookup: true,
     authOptional: true,
     disabledCommands: ['STARTTLS'],
     onData(stream, _session, done) {

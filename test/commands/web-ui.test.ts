@@ -4,14 +4,14 @@ import fs from 'node:fs'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {playScene, setStage} from '../helpers/transcript.js'
 
-const page = fs.readFileSync(new URL('../../docs/web-ui.md', import.meta.url), 'utf8')
+const page = fs.readFileSync(new URL('../../docs/guides/from-the-web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */
 const tasks = [...page.matchAll(/^\| (.+?) +\| (.+?) +\| `(homelab .+?)` +\|$/gm)].map(([, menu, task, command]) => ({
   title: `${menu}: ${task}`,
   command: command!.replace('https://images.example', 'IMAGES'),
 }))
 
-/** In the order of the page, which is one long story. */
+/** Later rows depend on earlier ones, so the tasks run in page order on one cluster. */
 describe('tasks of the web interface', () => {
   it('are at least 60', () => expect(tasks).to.have.length.greaterThan(59))
 

@@ -1,6 +1,3 @@
-import fs from 'node:fs'
+import {describeDocsShard} from '../helpers/documents.js'
 
-import {describeDocuments} from '../helpers/documents.js'
-
-describe('the tutorials', () =>
-  describeDocuments(fs.readdirSync('docs/tutorials').map((file) => `docs/tutorials/${file}`)))
+describeDocsShard(1)

@@ -8,9 +8,13 @@ import {forbidSsh} from './fake-ssh.js'
 import {HOMELAB} from './program.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
+const START = 'homelab simulator start --speed instant'
 const STOP = 'homelab simulator stop --purge'
 
-/** A code block, and the file that the words before it call it. */
+/** Lets a guide use the demo cluster without repeating the command that starts it. */
+const NEEDS_SIMULATOR = '<!-- test: start the simulator -->'
+
+/** A code block. If the paragraph before it ends with a file name in backticks and a colon, the block is saved as that file. */
 const BLOCK = /(?:`([\w./-]+)`:\n\n)?^```(\w+)\n(.*?)^```$/gms
 
 interface Step {
@@ -50,7 +54,26 @@ function patternOf(output: string): RegExp {
   return new RegExp(`^${parts.join('[^]*')}$`)
 }
 
-/** What a document shows at a prompt is run as it is, in order, from an empty home, and has to print what the document says. */
+/** Returns every page under docs/ that has a console block, as sorted paths relative to the repository root. */
+function pagesWithExamples(): string[] {
+  return fs
+    .readdirSync(path.join(root, 'docs'), {recursive: true, encoding: 'utf8'})
+    .filter((file) => file.endsWith('.md'))
+    .map((file) => path.join('docs', file))
+    .filter((page) => /^```console$/m.test(fs.readFileSync(path.join(root, page), 'utf8')))
+    .sort()
+}
+
+/** Tests every third page under docs/. Mocha parallelizes by file, so each shard has its own test file. */
+export function describeDocsShard(shard: 1 | 2 | 3): void {
+  const pages = pagesWithExamples().filter((_page, index) => index % 3 === shard - 1)
+  describe(`documentation examples (${shard} of 3)`, () => describeDocuments(pages))
+}
+
+/**
+ * Adds one test per document. The test runs the commands of all console blocks in order, in an empty home directory.
+ * Each command must exit with 0 and print the output that the document shows.
+ */
 export function describeDocuments(documents: readonly string[]): void {
   let cache: string
   before(() => void (cache = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cache-'))))
@@ -71,8 +94,13 @@ export function describeDocuments(documents: readonly string[]): void {
         spawnSync('sh', ['-c', `{ ${command}\n} 2>&1`], {cwd: home, encoding: 'utf8', env, input: ''})
       const done: string[] = []
       try {
+        if (text.includes(NEEDS_SIMULATOR)) {
+          const {status, stdout} = run(START)
+          expect(status, stdout).to.equal(0)
+        }
+
         for (const [, file, language, block = ''] of text.matchAll(BLOCK)) {
-          if (file !== undefined) {
+          if (file !== undefined && language !== 'console') {
             fs.mkdirSync(path.dirname(path.join(home, file)), {recursive: true})
             fs.writeFileSync(path.join(home, file), block)
           }
@@ -86,10 +114,10 @@ export function describeDocuments(documents: readonly string[]): void {
           }
         }
       } finally {
-        if (!done.includes(STOP)) run(STOP)
+        if (done.at(-1) !== STOP) run(STOP)
         fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
       }
 
-      expect(done).to.include(STOP)
+      expect(done, 'commands in console blocks').to.have.length.above(0)
     })
 }

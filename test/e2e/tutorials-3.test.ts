@@ -1,0 +1,3 @@
+import {describeDocsShard} from '../helpers/documents.js'
+
+describeDocsShard(3)

@@ -490,7 +490,7 @@ const common = {
   monitoring: optional(monitoring, 'Settings that apply to all health checks.'),
   heartbeat: optional(
     webAddress,
-    'URL that the autopilot requests after each round of checks, so that an external monitor notices when the autopilot stops. The autopilot appends `/fail` when a service is down.',
+    'URL that the autopilot requests after each round of checks, so that an external monitor notices when the autopilot stops. While a service is down, the autopilot appends `/fail` to this URL.',
   ),
   dashboard: optional(dashboard, 'Settings for the dashboard.'),
   updates: optional(updates, 'Schedule and mode for the updates of all services.'),

@@ -53,13 +53,13 @@ export const restoreFlags = {
   'keep-network': Flags.boolean({
     allowNo: true,
     description:
-      'Keep the network interfaces connected. By default, they are disconnected when you restore as a new guest.',
+      'Keep the network interfaces connected. By default, restoring as a new guest disconnects the network interfaces.',
     helpGroup: 'Overrides',
   }),
   'keep-mounts': Flags.boolean({
     allowNo: true,
     description:
-      'Keep the bind mounts of a container (root@pam only). By default, they are dropped when you restore as a new guest.',
+      'Keep the bind mounts of a container (root@pam only). By default, a container restored as a new guest has no bind mounts.',
     helpGroup: 'Overrides',
   }),
   bridge: textFlag('Connect all network interfaces to this bridge and remove their VLAN tags.', 'BRIDGE', 'Overrides'),

@@ -48,7 +48,7 @@ export const backupTimeoutFlag = {
     description:
       'Maximum time to wait for each guest. On timeout, the exit code is 124 and the task keeps running. Default: 12h.',
     env: 'HOMELAB_TIMEOUT',
-    helpGroup: 'WAITING',
+    helpGroup: 'Waiting',
   }),
 }
 

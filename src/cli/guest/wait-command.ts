@@ -33,7 +33,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
       defaultHelp: async () => '5m',
       description: 'Maximum time to wait. On timeout, the exit code is 124.',
       env: 'HOMELAB_TIMEOUT',
-      helpGroup: 'WAITING',
+      helpGroup: 'Waiting',
     }),
     'poll-interval': waitFlags['poll-interval'],
   }

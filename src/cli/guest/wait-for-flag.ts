@@ -16,7 +16,7 @@ export const conditionFlag = Flags.custom<WaitCondition>({
 export const waitForFlag = {
   'wait-for': conditionFlag({
     description: `After starting the guest, wait for a condition: ${WAIT_CONDITIONS.join(', ')}; repeatable.`,
-    helpGroup: 'WAITING',
+    helpGroup: 'Waiting',
   }),
 }
 

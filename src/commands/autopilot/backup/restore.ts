@@ -43,7 +43,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     service: Args.string({description: 'Service to restore.', ignoreStdin: true, required: true}),
   }
   static override flags = {
-    to: textFlag('Folder to restore files to. The folder must be empty or not exist yet.', 'DIR'),
+    to: textFlag('Folder to restore files to. Without --path, the folder must be new or empty.', 'DIR'),
     as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
     'in-place': Flags.boolean({
       description: 'Overwrite the original files, VM or container.',

@@ -186,9 +186,9 @@ describe('what every command does', () => {
   it('prints the same list in every format', async () => {
     const run = async (...flags: string[]) => (await runCommand(['help', 'exit-codes', ...flags])).stdout
     expect(await run()).to.match(/^CODE {2}MEANING\n {3}0 {2}success, or nothing to do\n/)
-    expect(await run('--no-header')).to.match(/^ {2}0 {2}done/)
+    expect(await run('--no-header')).to.match(/^ {2}0 {2}success/)
     expect(await run('-o', 'csv', '--columns', 'code', '--sort', 'code:desc')).to.match(/^code\r\n143\r\n130\r\n/)
-    expect(await run('-o', 'yaml')).to.match(/^- code: 0\n {2}meaning: done/)
+    expect(await run('-o', 'yaml')).to.match(/^- code: 0\n {2}meaning: success/)
     expect(await run('--json', '--columns', 'code')).to.equal(await run('-o', 'json'))
     expect(await run('--jq', '.[] | select(.code == 78) | .meaning')).to.equal('invalid configuration\n')
     expect(await run('-o', 'table', '--jq', '.[0].code')).to.equal('0\n')

@@ -30,15 +30,23 @@ export class CodeCache {
   }
 
   run(module: NodeJS.Module, filename: string): void {
-    // The build writes only ASCII characters, and a hash of the content into the first line.
+    const script = this.#compile(filename)
+    const wrapped = script.runInThisContext() as Wrapped
+    wrapped(module.exports, Module.createRequire(filename), module, filename, path.dirname(filename))
+  }
+
+  #compile(filename: string): vm.Script {
+    // The build writes only ASCII characters, and a hash of the content into the first line. Native dependencies have neither.
     const source = fs.readFileSync(filename, 'latin1')
-    const name = `${source.slice(2, source.indexOf('\n'))}-${process.version}-${process.arch}`
+    const hash = /^\/\/(\w+)\n/.exec(source)?.[1]
+    if (hash === undefined) return new vm.Script(Module.wrap(fs.readFileSync(filename, 'utf8')), {filename})
+
+    const name = `${hash}-${process.version}-${process.arch}`
     const cachedData = this.#readable ? attempt(() => fs.readFileSync(path.join(this.folder, name))) : undefined
     const script = new vm.Script(Module.wrap(source), {filename, ...(cachedData && {cachedData})})
     this.#complete &&= script.cachedDataRejected === false
     this.#scripts.set(name, script)
-    const wrapped = script.runInThisContext() as Wrapped
-    wrapped(module.exports, Module.createRequire(filename), module, filename, path.dirname(filename))
+    return script
   }
 
   /**

@@ -32,6 +32,16 @@ describe('the cache of compiled code', () => {
     expect(run(2)).to.equal(1)
   })
 
+  it('never caches a dependency, which has no content hash and may contain any character', () => {
+    for (const text of ['é', 'ü']) {
+      fs.writeFileSync(program, `"use strict";\nmodule.exports = '${text}'`)
+      const [cache, module] = [new CodeCache(folder), {exports: {}} as NodeJS.Module]
+      cache.run(module, program)
+      cache.write()
+      expect(module.exports).to.equal(text)
+    }
+  })
+
   it('is for its owner alone, and leaves nothing half-written', () => {
     run(1)
     expect(fs.statSync(folder).mode & 0o777).to.equal(0o700)

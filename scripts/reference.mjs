@@ -8,7 +8,7 @@ import {stripVTControlCharacters} from 'node:util'
 export const VARIABLES = [
   [
     'HOMELAB_ENDPOINTS',
-    'Comma-separated API URLs of the cluster. Use this variable to connect without a config file, for example in CI.',
+    'Comma-separated API URLs of the cluster. Set HOMELAB_ENDPOINTS to connect to a cluster without a config file, for example in CI.',
   ],
   [
     'HOMELAB_FINGERPRINT',
@@ -22,21 +22,24 @@ export const VARIABLES = [
   ['HOMELAB_CONFIG_DIR', 'Folder for config files and saved secrets.'],
   [
     'HOMELAB_STATE_DIR',
-    'Folder for state data. If only HOMELAB_CONFIG_DIR is set, homelab uses the subfolder "state" there.',
+    'Folder for state data. If only HOMELAB_CONFIG_DIR is set, homelab keeps state data in its subfolder "state".',
   ],
   ['HOMELAB_CACHE_DIR', 'Folder for cached data.'],
   ['HOMELAB_AUTOPILOT_FILE', 'Path of the autopilot config file.'],
   [
     'HOMELAB_SIMULATOR_SSH',
-    'Set to 1 to run the real ssh program and open real connections to guests even when the cluster is simulated. Intended for tests that replace ssh with a stub.',
+    'Set to 1 to run the real ssh program and open real connections to guests even when the cluster is simulated. HOMELAB_SIMULATOR_SSH is intended for tests that replace ssh with a stub.',
   ],
 ]
 export const FILES = [
   ['~/.config/homelab/config.yaml', 'Your contexts, defaults for new guests and machine classes.'],
   ['~/.config/homelab/homelab-autopilot.yaml', 'The autopilot config file.'],
-  ['.homelab.yaml, homelab.yaml', 'Project config file. homelab searches the current folder and its parent folders.'],
+  [
+    '.homelab.yaml, homelab.yaml',
+    'Project config file. homelab searches the current folder and its parent folders for a project config file.',
+  ],
   ['~/.local/share/homelab', 'State data, such as records of tasks, node drains and autopilot runs.'],
-  ['~/.cache/homelab', 'Cached data. You can delete this folder at any time.'],
+  ['~/.cache/homelab', 'Cached data. You can delete the cache folder at any time.'],
 ]
 
 /**

@@ -38,8 +38,9 @@ const VALUE_TYPES = [
 const EVENT_MEANINGS = {
   backup_success: 'A backup succeeded.',
   backup_failed: 'A backup failed.',
-  backup_stale: 'A service has no recent backup, or a destination has no recent copy.',
-  copies_kept: 'The autopilot kept expired copies because most copies would have been deleted at once.',
+  backup_stale: 'A service has no recent backup, or a destination has no recent backup copy.',
+  copies_kept:
+    'The autopilot did not delete expired backup copies, because that would have removed most copies at once.',
   update_available: 'A service has updates available.',
   update_success: 'An update succeeded.',
   update_failed: 'A service update or a node upgrade failed.',
@@ -88,7 +89,7 @@ function serviceSections([service], keyTable) {
   ])
   const presets = [...PRESETS].flatMap(([name, settings]) => [
     `### Service type ${code(name)}`,
-    `The service type ${code(name)} is a preset for the settings below. Keys that you set override the preset. If you set \`compose\`, the service is backed up as a Docker Compose project instead.`,
+    `The service type ${code(name)} is a preset for the settings below. Keys that you set on the service override the preset values of its type. If you set \`compose\`, the service is backed up as a Docker Compose project instead of with the preset.`,
     codeBlock('yaml', stringify(settings).trim()),
   ])
   return [keyTable(shared), ...types, ...presets]
@@ -113,11 +114,11 @@ export function autopilotPage() {
     '# Autopilot configuration',
     'The file `homelab-autopilot.yaml` defines what the autopilot backs up, monitors and updates. `homelab autopilot init` creates the file, and `homelab autopilot validate` checks it.',
     codeBlock('yaml', EXAMPLE),
-    'The autopilot looks for the file in the config folder and then in `/etc/homelab-autopilot`. A file in the current folder takes precedence after you approve it with `homelab config trust`. Use `--file` or `HOMELAB_AUTOPILOT_FILE` to select a different file.',
+    'The autopilot looks for its config file in the config folder and then in `/etc/homelab-autopilot`. An autopilot config file in the current folder takes precedence after you approve it with `homelab config trust`. Use `--file` or `HOMELAB_AUTOPILOT_FILE` to select a different autopilot config file.',
     'Files in the `services.d` folder next to the config file define additional services. `homelab autopilot schema` prints a JSON Schema for editors.',
     '## Value types',
     table(['Type', 'Format'], VALUE_TYPES),
-    'Every secret has four alternative keys, such as `password`, `password_command`, `password_file` and `password_env`. Set only one of the four keys.',
+    'Every secret has four alternative keys, such as `password`, `password_command`, `password_file` and `password_env`. Set only one of the four alternative keys for each secret.',
     'In the headings below, `[]` marks the entries of a list. A key with an empty Default column is optional and not set by default.',
     ...keySections(autopilotJsonSchema(), 'Top-level keys', customSections),
     '## Events',

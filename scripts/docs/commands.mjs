@@ -14,9 +14,9 @@ const SEPARATE_SECTIONS = ['EXIT STATUS', 'ENVIRONMENT', 'FILES']
 const SYSTEM_VARIABLES = [
   ['NO_COLOR', 'Set to any value to turn off colored output.'],
   ['FORCE_COLOR', 'Set to 1 to use colors even when the output is not a terminal.'],
-  ['XDG_CONFIG_HOME', 'Replaces `~/.config` in the paths below.'],
-  ['XDG_DATA_HOME', 'Replaces `~/.local/share` in the paths below.'],
-  ['XDG_CACHE_HOME', 'Replaces `~/.cache` in the paths below.'],
+  ['XDG_CONFIG_HOME', 'Replaces `~/.config` in the default paths of homelab.'],
+  ['XDG_DATA_HOME', 'Replaces `~/.local/share` in the default paths of homelab.'],
+  ['XDG_CACHE_HOME', 'Replaces `~/.cache` in the default paths of homelab.'],
 ]
 
 const TASK_VARIABLES = [
@@ -24,7 +24,10 @@ const TASK_VARIABLES = [
   ['HOMELAB_TASK_UPIDS', 'IDs (UPIDs) of all tasks, separated by spaces.'],
   ['HOMELAB_TASK_COUNT', 'Number of tasks.'],
   ['HOMELAB_TASK_FAILED', 'Number of failed tasks.'],
-  ['HOMELAB_TASK_UPID', 'UPID of the first task with the worst outcome. The remaining variables describe this task.'],
+  [
+    'HOMELAB_TASK_UPID',
+    'UPID of the first task with the worst outcome. The variables for node, type, ID, exit status and message describe the task in HOMELAB_TASK_UPID.',
+  ],
   ['HOMELAB_TASK_NODE', 'Node on which the task ran.'],
   ['HOMELAB_TASK_TYPE', 'Type of the task, such as vzdump.'],
   ['HOMELAB_TASK_ID', 'ID of the resource that the task worked on, such as a VMID.'],
@@ -149,7 +152,7 @@ export function environmentPage({commands}) {
     '## Connection and folders',
     list('Variable', VARIABLES),
     '## Defaults for flags',
-    'Each of these variables applies to the commands that have the matching flag.',
+    'Each environment variable below sets the default of a flag, in all commands that have the flag.',
     table(['Variable', 'Flag', 'Description'], flagVariables(commands)),
     '## Standard variables',
     list('Variable', SYSTEM_VARIABLES),

@@ -19,7 +19,7 @@ const ROUTES = [
     route: 'GET /api/v1/services',
     summary: 'Lists all services, starting with the services that need attention.',
     details: [
-      'Each service has the fields of `homelab autopilot status --json`. The table lists the most important fields.',
+      'Each service in the API response has the same fields as in `homelab autopilot status --json`. The table lists the most important fields.',
       fields([
         ['name', 'Name of the service.'],
         ['state', 'Overall state: `ok`, `problem` or `unknown`.'],
@@ -28,10 +28,10 @@ const ROUTES = [
           'State of the backups: `ok`, `stale`, `missing`, `damaged`, `unverified`, `unknown`, `off` (backups are disabled) or `gone` (the guest was deleted).',
         ],
         ['backupTime', 'Time of the latest verified backup.'],
-        ['copies', 'State of the latest copy at each additional destination.'],
+        ['copies', 'State of the latest backup copy at each additional destination.'],
         ['health', 'Result of the latest health check.'],
         ['problem', 'Description of the current problem, if there is one.'],
-        ['run', 'ID of the run that is working on the service, if there is one.'],
+        ['run', 'ID of the backup, update or other run in progress for the service, if there is one.'],
       ]),
     ],
   },
@@ -39,57 +39,59 @@ const ROUTES = [
     route: 'GET /api/v1/services/:name',
     summary: 'Returns one service with its backups, recent runs and health check history.',
     details: [
-      'The response adds the fields `backups`, `runs` and `history` to the fields of the service list. A service with a `push` check also has the field `pushUrl`.',
-      'The history covers 48 hours. Add `?range=90d` to get 90 days.',
+      'The response for one service has the fields of the service list, plus `backups`, `runs` and `history`. A service with a `push` check also has the field `pushUrl`.',
+      'The health check history of a service covers 48 hours. Add `?range=90d` to the URL to get 90 days of health check history.',
     ],
   },
   {
     route: 'GET /api/v1/runs',
-    summary: 'Lists the 50 most recent runs.',
+    summary: 'Lists the 50 most recent autopilot runs, such as backups and updates.',
     details: [
       fields([
         ['run', 'ID of the run.'],
         ['kind', 'Kind of run, such as `backup` or `update`.'],
         ['startedAt', 'Start time of the run.'],
-        ['outcome', '`ok`, `failed`, or `open` if the run has unfinished steps.'],
-        ['ok', 'Number of steps that succeeded.'],
-        ['failed', 'Number of steps that failed.'],
-        ['open', 'Number of steps that are unfinished or have an unknown result.'],
+        ['outcome', 'Outcome of the run: `ok`, `failed`, or `open` if the run has unfinished steps.'],
+        ['ok', 'Number of steps in the run that succeeded.'],
+        ['failed', 'Number of steps in the run that failed.'],
+        ['open', 'Number of steps in the run that are unfinished or have an unknown result.'],
       ]),
     ],
   },
   {
     route: 'GET /api/v1/runs/:run',
-    summary: 'Returns one run with the result for each service.',
+    summary: 'Returns one autopilot run with the result for each service.',
     details: [
-      'The response adds two fields to the fields of the run list. `steps` contains the result for each service. `active` is `true` while a process is working on the run.',
+      'The response for one run has the fields of the run list, plus `steps` and `active`. The `steps` field of a run contains the result for each service. The `active` field is `true` while a process is working on the run.',
     ],
   },
   {
     route: 'POST /api/v1/runs',
-    summary: 'Starts a run in the background.',
+    summary: 'Starts an autopilot run, such as a backup or update, in the background.',
     details: [
       codeBlock('json', '{"kind": "backup", "services": ["db"]}'),
       fields([
-        ['kind', `Required. One of ${kindsOfRuns(() => true).join(', ')}.`],
+        ['kind', `Kind of run to start (required): one of ${kindsOfRuns(() => true).join(', ')}.`],
         [
           'services',
-          `Names of the services. The list must not be empty. For ${kindsOfRuns((kind) => ASKED[kind]).join(' and ')}, omit the field to select all services.`,
+          `Names of the services. The \`services\` list must not be empty. For ${kindsOfRuns((kind) => ASKED[kind]).join(' and ')} runs, omit \`services\` to select all services.`,
         ],
       ]),
-      'The daemon responds with status 202 and `{"run": "ID"}`. Poll `GET /api/v1/runs/ID` for the result. A daemon that was started with `--read-only` responds with status 403.',
+      'When a run starts, the daemon responds with status 202 and `{"run": "ID"}`. Poll `GET /api/v1/runs/ID` for the result of the run. A daemon that was started with `--read-only` refuses to start runs and responds with status 403.',
     ],
   },
   {
     route: 'GET /api/v1/estimate',
     summary: 'Estimates how much storage the backups need.',
-    details: ['The daemon responds with status 202 and `{"measuring": true}` until the first estimate is ready.'],
+    details: [
+      'The daemon responds with status 202 and `{"measuring": true}` until the first estimate of backup storage is ready.',
+    ],
   },
   {
     route: 'GET /api/v1/events',
     summary: 'Streams changes of services and runs as server-sent events.',
     details: [
-      'A `service` event contains an entry of the service list, and a `run` event contains an entry of the run list. The daemon sends an empty comment every 15 seconds to keep the connection open.',
+      'In the event stream, a `service` event contains an entry of the service list, and a `run` event contains an entry of the run list. The daemon sends an empty comment every 15 seconds to keep the event stream open.',
     ],
   },
   {
@@ -101,7 +103,7 @@ const ROUTES = [
     route: 'GET, POST /push/:secret',
     summary: 'Reports success to the `push` health check of a service.',
     details: [
-      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard shows the push URL on the page of the service. The daemon responds with the text `ok`, or with status 404 if the secret is wrong.',
+      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard page of a service shows the URL for its `push` health check. The daemon responds to a push URL with the text `ok`, or with status 404 if the secret is wrong.',
     ],
   },
   {
@@ -113,7 +115,7 @@ const ROUTES = [
 
 const STATUS_CODES = [
   ['400', 'The request is invalid, or a safety check refused the run.'],
-  ['401', 'The token is missing or wrong.'],
+  ['401', 'The dashboard token is missing or wrong.'],
   ['403', 'The host name is not allowed, the request came from another website, or the daemon is read-only.'],
   ['404', 'The service, run or route does not exist.'],
   ['409', 'The request conflicts with another run.'],
@@ -124,13 +126,13 @@ const STATUS_CODES = [
 export function httpApiPage() {
   return [
     '# HTTP API',
-    '`homelab autopilot serve` provides a JSON API next to the dashboard. The default address is `127.0.0.1:8417`.',
+    '`homelab autopilot serve` provides a JSON API next to the dashboard. The default address of the HTTP API is `127.0.0.1:8417`.',
     codeBlock(
       'sh',
       'TOKEN=$(cat ~/.local/share/homelab/autopilot/dashboard-token)\ncurl -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8417/api/v1/services',
     ),
-    'Send the dashboard token in the `Authorization` header of each request. The token is stored in the file `autopilot/dashboard-token` in the state folder.',
-    'The daemon does not encrypt connections, so use a reverse proxy with TLS outside your own network. To reach the daemon by a host name, allow that name with `--host`.',
+    'Send the dashboard token in the `Authorization` header of each request. The dashboard token is stored in the file `autopilot/dashboard-token` in the state folder.',
+    'The daemon does not encrypt connections, so use a reverse proxy with TLS outside your own network. To reach the daemon by a host name, allow that name with `homelab autopilot serve --host`.',
     table(
       ['Request', 'Description'],
       ROUTES.map(({route, summary}) => [`[${code(route)}](${anchor(route)})`, summary]),
@@ -158,9 +160,9 @@ export function metricsPage() {
     '# Metrics',
     '`homelab autopilot serve` exposes Prometheus metrics at `/metrics`. Prometheus must send the dashboard token, like every client of the [HTTP API](http-api.md).',
     codeBlock('yaml', SCRAPE_CONFIG),
-    'All metrics in the table are gauges. The daemon omits a sample when it has no value, such as the backup size of a service that was never backed up.',
+    'All `homelab_*` Prometheus metrics are gauges. The daemon omits a Prometheus sample when it has no value, such as the backup size of a service that was never backed up.',
     table(['Metric', 'Labels', 'Description'], rows),
-    'The label `place` contains the name of the destination. The label `node` is empty for shared storage. The daemon also exposes the standard `process_*` and `nodejs_*` metrics.',
+    'The metric label `place` contains the name of the backup destination. The metric label `node` is empty for shared storage. The daemon also exposes the standard `process_*` and `nodejs_*` metrics.',
     'To alert on missing, damaged or outdated backups, use the expressions `homelab_backup_ok == 0` and `homelab_copy_ok == 0`.',
   ]
 }

@@ -16,7 +16,7 @@ const DESCRIPTIONS = {
   cloudInit: 'Cloud-init settings for the first boot.',
   name: 'Name of the guest.',
   options: 'Additional Proxmox VE configuration options, by their API names.',
-  sshKeys: 'Public SSH keys to authorize. Write the keys themselves, not file names.',
+  sshKeys: 'Public SSH keys to authorize. In `sshKeys`, write the public keys themselves, not file names.',
   tags: 'Tags of the guest.',
   template: 'Template from which to create the guest.',
 }
@@ -101,10 +101,10 @@ export function guestFilesPage() {
   const {lxc, vm} = guestJsonSchemas()
   return [
     '# Guest file keys',
-    'A guest file describes one VM or container, or a list of them, in YAML or JSON. Pass the file to `homelab proxmox vm create -f` or `homelab proxmox lxc create -f`. See the [guide to guest files](../guides/guest-files.md) for an introduction.',
+    'A guest file describes one VM or container, or a list of them, in YAML or JSON. Pass a guest file to `homelab proxmox vm create -f` or `homelab proxmox lxc create -f`. See the [guide to guest files](../guides/guest-files.md) for an introduction.',
     [
       '- Flags override the keys of a guest file.',
-      '- An omitted key takes its value from the machine class or the `defaults` in [config.yaml](configuration.md). The defaults below apply after those. A cloned guest keeps the hardware of its template.',
+      '- A key omitted from a guest file takes its value from the machine class or the `defaults` in [config.yaml](configuration.md). The defaults in the tables below apply only if neither the machine class nor `config.yaml` sets a value. A cloned guest keeps the hardware of its template.',
       '- A number without a unit means MiB for memory and GiB for disks.',
       '- Boolean keys accept `true`, `false`, `yes`, `no`, `on` and `off`.',
       '- Editors can validate guest files with [vm.schema.json](../vm.schema.json) and [lxc.schema.json](../lxc.schema.json).',
@@ -113,7 +113,7 @@ export function guestFilesPage() {
     codeBlock('yaml', VM_EXAMPLE),
     keyTable(vm.definitions.guest, (key) => (key === 'cloudInit' ? '#cloud-init-keys' : undefined)),
     '## Cloud-init keys',
-    'The cloud-init keys belong under `cloudInit` in the description of a VM.',
+    'The cloud-init keys belong under `cloudInit` in the guest file of a VM.',
     keyTable(vm.definitions.guest.properties.cloudInit),
     '## Container keys',
     codeBlock('yaml', CONTAINER_EXAMPLE),

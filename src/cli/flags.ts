@@ -89,7 +89,8 @@ const commaList = Flags.custom<string[]>({
 /** Flags of commands that print a list. */
 export const listFlags = {
   columns: commaList({
-    description: 'Comma-separated columns to show. Use column headings or JSON field names, which can be abbreviated.',
+    description:
+      'Comma-separated columns to show. Name each column by its heading or JSON field, which you can abbreviate.',
     helpGroup: 'Table',
     helpValue: 'a,b',
   }),
@@ -112,7 +113,7 @@ export const waitFlags = {
   }),
   timeout: durationFlag({
     description:
-      'Maximum time to wait. On timeout, the command exits with code 124 and the task keeps running. Default: 30m.',
+      'Maximum time to wait for the operation to finish. On timeout, the command exits with code 124 and the task keeps running. Default: 30m.',
     env: 'HOMELAB_TIMEOUT',
     helpGroup: 'Waiting',
   }),
@@ -146,7 +147,7 @@ export const duplicateFlag = {
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
     description:
-      'Succeed if a guest with this name already exists. A partly created guest is completed, and --start still starts the guest.',
+      'Succeed if a guest with this name already exists. With --if-not-exists, homelab finishes a partly created guest, and --start also starts an existing guest.',
     exclusive: ['allow-duplicate', 'print-native'],
   }),
 }
@@ -161,7 +162,7 @@ const selector = (helpGroup?: string) =>
   Flags.string({
     char: 'l',
     description:
-      'Select guests by name, vmid, type, tag, pool, node, status or template. Use key=value, key!=value or key~regex. Separate conditions with commas for AND, or repeat the flag for OR.',
+      'Select guests by name, vmid, type, tag, pool, node, status or template. Write each selector condition as key=value, key!=value or key~regex. Separate selector conditions with commas to require all of them, or repeat the flag to require any.',
     ...(helpGroup !== undefined && {helpGroup}),
     helpValue: 'key=value',
     multiple: true,
@@ -174,12 +175,17 @@ export const selectorFlag = {selector: selector()}
 /** Flags of commands that can work on several guests. */
 export const selectorFlags = {
   selector: selector('Selection'),
-  all: Flags.boolean({description: 'Select all guests of this type.', helpGroup: 'Selection'}),
+  all: Flags.boolean({
+    description: 'Select all guests (only VMs in vm commands, only containers in lxc commands).',
+    helpGroup: 'Selection',
+  }),
 }
 
 /** Flag of commands that show guests. */
 export const ipsFlag = {
-  ips: Flags.boolean({description: 'Also show IP addresses. Sends one extra request per running guest.'}),
+  ips: Flags.boolean({
+    description: 'Also show IP addresses. Showing IP addresses takes one extra API request per running guest.',
+  }),
 }
 
 export const parallelFlags = {

@@ -9,7 +9,8 @@ const GLOBAL_GROUP = 'Global'
 /** The flags every command has. */
 export const globalFlags = {
   json: Flags.boolean({
-    description: 'Print one JSON document, also on errors (same as -o json).',
+    description:
+      'Print one JSON document, also on errors (same as -o json). In list, show and status commands, --json a,b prints only the fields a and b.',
     helpGroup: GLOBAL_GROUP,
   }),
   output: Flags.option({options: OUTPUT_FORMATS})({
@@ -19,7 +20,11 @@ export const globalFlags = {
     helpGroup: GLOBAL_GROUP,
     helpValue: 'FORMAT',
   }),
-  jq: textFlag('Filter JSON output with a jq expression. Strings are printed without quotes.', 'EXPR', GLOBAL_GROUP),
+  jq: textFlag(
+    'Filter JSON output with a jq expression. Strings in the jq result are printed without quotes.',
+    'EXPR',
+    GLOBAL_GROUP,
+  ),
   quiet: Flags.boolean({
     char: 'q',
     description: 'Suppress all messages on stderr except errors.',
@@ -33,7 +38,7 @@ export const globalFlags = {
     helpGroup: GLOBAL_GROUP,
   }),
   debug: Flags.boolean({
-    description: 'Log API requests and the source of errors. Secrets are redacted.',
+    description: 'Log API requests and the source of errors. Secrets are redacted in the debug log.',
     env: 'HOMELAB_DEBUG',
     helpGroup: GLOBAL_GROUP,
   }),

@@ -42,13 +42,16 @@ const WIDTH_ELSEWHERE = 80
 const CELLS_IN_TABLE = 24
 
 export const statsFlags = {
-  history: Flags.boolean({description: 'Include usage history. Covers the last hour unless you set --since.'}),
+  history: Flags.boolean({
+    description:
+      'Include the history of resource usage. The usage history covers the last hour unless you set --since.',
+  }),
   since: Flags.option({options: HISTORY_SPANS})({
-    description: 'Time span of the usage history. Implies --history.',
+    description: 'Time span of the usage history. Setting --since also turns on --history.',
     helpValue: HISTORY_SPANS.join('|'),
   }),
   'chart-file': Flags.string({
-    description: 'Write charts of the usage history to this SVG file. Implies --history.',
+    description: 'Write charts of the usage history to this SVG file. Setting --chart-file also turns on --history.',
     helpValue: 'FILE.svg',
   }),
 }

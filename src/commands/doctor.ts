@@ -20,7 +20,7 @@ const TIMEOUT_MS = 8000
 export default class Doctor extends BaseCommand<DoctorReport> {
   static override summary = 'Check the cluster for problems and suggest fixes.'
   static override description = [
-    'Runs read-only checks and prints the commands that fix the problems found. Exits with code 10 if a check finds an error or cannot run.',
+    'Runs read-only checks on the cluster and prints the commands that fix the problems found. Exits with code 10 if a check finds an error or cannot run.',
     `Available checks: ${CHECK_NAMES.join(', ')}.`,
   ].join('\n\n')
   static override examples = [
@@ -29,8 +29,8 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     '<%= config.bin %> <%= command.id %> --jq \'.findings[] | select(.severity == "error").fix\'',
   ]
   static override flags = {
-    check: choicesFlag({choices: CHECK_NAMES, description: 'Run only these checks.'}),
-    skip: choicesFlag({choices: CHECK_NAMES, description: 'Skip these checks.'}),
+    check: choicesFlag({choices: CHECK_NAMES, description: 'Run only these cluster checks.'}),
+    skip: choicesFlag({choices: CHECK_NAMES, description: 'Skip these cluster checks.'}),
     timeout: durationFlag({description: 'Timeout for each API request. Default: 8s.'}),
   }
 

@@ -13,7 +13,7 @@ export const command = channelKind({
   settings: {
     command: described(
       words,
-      'Command to run, without a shell. The command receives the notification as JSON on stdin and must finish within one minute.',
+      'Command to run, without a shell. The command of a notification channel receives each notification as JSON on stdin and must finish within one minute.',
     ),
   },
   async send({command: line}, message, {programs}) {

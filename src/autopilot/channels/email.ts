@@ -27,10 +27,10 @@ export const email = channelKind({
     smtp_host: described(text, 'Host name of the SMTP server.'),
     smtp_port: optional(
       port,
-      'Port of the SMTP server. Port 465 uses implicit TLS, and other ports use STARTTLS.',
+      'Port of the SMTP server. SMTP port 465 uses implicit TLS, and other ports use STARTTLS.',
       SUBMISSION_PORT,
     ),
-    smtp_user: optional(text, 'User name for the SMTP server. Omit this key if the server needs no login.'),
+    smtp_user: optional(text, 'User name for the SMTP server. Omit `smtp_user` if the SMTP server needs no login.'),
     smtp_password: secret('Password for `smtp_user`.'),
     from: described(text, 'Email address of the sender.'),
     to: described(words, 'Email addresses of the recipients.'),

@@ -10,7 +10,7 @@ import {path} from '../settings/fields.js'
 export const trustSettings = {
   fingerprint: optional(
     z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
-    'SHA-256 fingerprint of the TLS certificate of the server. Use this key to trust a self-signed certificate.',
+    'SHA-256 fingerprint of the TLS certificate of the server. Set `fingerprint` to trust a notification server with a self-signed certificate.',
   ),
   ca_file: optional(path, 'PEM file with the certificate authority that signed the TLS certificate of the server.'),
 }

@@ -16,13 +16,16 @@ export const webhook = channelKind({
   type: 'webhook',
   description: 'Sends each notification as JSON in an HTTP POST request.',
   settings: {
-    url: requiredSecret('URL that receives the POST request.'),
+    url: requiredSecret('Webhook URL that receives each notification as a POST request.'),
     format: optional(
       z.enum(['json', ...(Object.keys(FORMATS) as (keyof typeof FORMATS)[])]),
-      'Format of the request body. For formats other than `json`, prefer the channel type of the same name.',
+      'Format of the webhook request body. For Slack, Discord, Telegram and Gotify, prefer their own notification channel types to a webhook.',
       'json',
     ),
-    chat_id: optional(z.union([text, z.int()]), 'ID of the Telegram chat. Required for `format: telegram`.'),
+    chat_id: optional(
+      z.union([text, z.int()]),
+      'ID of the Telegram chat. A webhook with `format: telegram` requires `chat_id`.',
+    ),
     ...trustSettings,
   },
   send: ({format = 'json', ...settings}, message, means) =>

@@ -7,8 +7,11 @@ import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
 const settings = {
-  command: optional(words, 'Command to run, without a shell. Either `command` or `script` is required.'),
-  script: optional(words, 'Alias for `command`.'),
+  command: optional(
+    words,
+    'Command to run, without a shell. A command health check requires either `command` or `script`.',
+  ),
+  script: optional(words, 'Alternative name for the `command` key of a health check.'),
   host: sshHost,
 }
 
@@ -27,7 +30,7 @@ export interface CommandCheck extends HealthCheck {
 
 export const command: CheckKind = {
   type: 'command',
-  description: 'Passes if a command exits with code 0.',
+  description: 'The health check passes if a command exits with code 0.',
   otherTypes: ['database', 'custom'],
   settings,
   read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({

@@ -14,7 +14,7 @@ interface ComposeCheck extends HealthCheck {
 /** Checks whether all containers of a Compose project work. */
 export const compose: CheckKind = {
   type: 'compose',
-  description: 'Passes if all containers of a Compose project are running and none is unhealthy.',
+  description: 'The health check passes if all containers of a Compose project are running and none is unhealthy.',
   usesPrograms: true,
   targetOf: ({path}: ComposeCheck) => path,
   async find(check: ComposeCheck, {programs}) {

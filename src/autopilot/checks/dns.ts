@@ -13,7 +13,7 @@ type DnsCheck = CheckWith<typeof settings>
 
 export const dns: CheckKind = {
   type: 'dns',
-  description: 'Passes if a DNS name resolves.',
+  description: 'The health check passes if a DNS name resolves.',
   settings,
   serverOf: ({server = 'the default DNS server'}: DnsCheck) => server.replace(/^([\d.]+|\[.*\]):\d+$/, '$1'),
   targetOf: ({name}: DnsCheck) => name,

@@ -9,7 +9,7 @@ const settings = {container: described(text, 'Name or ID of the Docker container
 export const docker: CheckKind = {
   ...command,
   type: 'docker',
-  description: 'Passes if a Docker container is running and is not unhealthy.',
+  description: 'The health check passes if a Docker container is running and is not unhealthy.',
   otherTypes: [],
   settings,
   read: ({container, host}: CheckWith<typeof settings>, service) => ({

@@ -10,17 +10,20 @@ import type {CheckKind, CheckMeans, CheckWith, InsideCheck, Problem} from './kin
 import {lookupOf, words} from './socket.js'
 
 const settings = {
-  url: described(webAddress, 'URL to request with GET.'),
+  url: described(webAddress, 'URL that the health check requests with GET.'),
   expected_status: optional(
     z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
-    'Accepted HTTP status codes. The check follows redirects on the same host unless you list a redirect code. Default: any code below 400.',
+    'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400.',
   ),
-  contains: optional(text, 'Text that the response body must contain.'),
+  contains: optional(text, 'Text that the HTTP response body must contain for the health check to pass.'),
   json: optional(
     z.record(text, z.union([z.string(), z.number(), z.boolean(), z.literal(null)])),
     'Values that the JSON response must contain, by dotted path, such as `{data.state: ready}`.',
   ),
-  certificate_days: optional(count, 'Minimum number of days until the TLS certificate expires.'),
+  certificate_days: optional(
+    count,
+    'The health check fails if the TLS certificate expires in fewer than this number of days.',
+  ),
   verify_ssl: optional(
     z.boolean(),
     'Set to `false` to accept any TLS certificate, such as a self-signed certificate.',
@@ -36,7 +39,7 @@ const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|
 
 export const http: CheckKind = {
   type: 'http',
-  description: 'Passes if a URL returns the expected HTTP response.',
+  description: 'The health check passes if a URL returns the expected HTTP response.',
   settings,
   hostOf,
   targetOf({url}: HttpCheck) {

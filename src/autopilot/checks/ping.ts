@@ -11,7 +11,7 @@ type PingCheck = CheckWith<typeof settings>
 
 export const ping: CheckKind = {
   type: 'ping',
-  description: 'Passes if a host responds to ping.',
+  description: 'The health check passes if a host responds to ping.',
   settings,
   usesPrograms: true,
   hostOf: ({host}: PingCheck) => host,

@@ -10,7 +10,7 @@ interface PluginCheck extends HealthCheck {
 
 export const plugin: CheckKind = {
   type: 'plugin',
-  description: 'Passes if your own plugin reports success.',
+  description: 'The health check passes if your own plugin reports success.',
   settings: {plugin: ownPlugin, options: pluginKeys.options},
   read: (settings, service) => ({plugin: service.pluginOf(settings), service: service.name}),
   usesPrograms: true,

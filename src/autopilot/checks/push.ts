@@ -6,7 +6,11 @@ import type {CheckKind, CheckWith} from './kind.js'
 const DEFAULT_INTERVAL = '25h'
 
 const settings = {
-  interval: optional(duration, 'Maximum time between two requests to the push URL.', DEFAULT_INTERVAL),
+  interval: optional(
+    duration,
+    'The `push` health check fails if your script does not request the push URL within this time.',
+    DEFAULT_INTERVAL,
+  ),
 }
 type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonly intervalMs: number}
 
@@ -14,7 +18,7 @@ type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonl
 export const push: CheckKind = {
   type: 'push',
   description:
-    'Passes if one of your scripts has recently requested the push URL of the service. The dashboard shows the push URL on the page of the service.',
+    'The health check passes if one of your scripts has recently reported in by requesting the push URL of the service. The dashboard page of a service shows the URL for its `push` health check.',
   settings,
   read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
     ...{service: name, intervalMs: parseDuration(interval)._unsafeUnwrap()},

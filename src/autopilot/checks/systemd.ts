@@ -10,7 +10,7 @@ const settings = {unit: described(text, 'Name of the systemd unit.'), host: sshH
 export const systemd: CheckKind = {
   ...command,
   type: 'systemd',
-  description: 'Passes if a systemd unit is active.',
+  description: 'The health check passes if a systemd unit is active.',
   otherTypes: [],
   settings,
   read: ({host, unit}: CheckWith<typeof settings>, service) => ({

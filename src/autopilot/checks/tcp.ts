@@ -11,7 +11,7 @@ type TcpCheck = CheckWith<typeof settings>
 
 export const tcp: CheckKind = {
   type: 'tcp',
-  description: 'Passes if a TCP port accepts connections.',
+  description: 'The health check passes if a TCP port accepts connections.',
   settings,
   hostOf: ({host}: TcpCheck) => host,
   targetOf: ({host, port}: TcpCheck) => `${host}:${port}`,

@@ -31,7 +31,7 @@ export const backupFlags = {
     helpValue: 'ID',
   }),
   from: textFlag(
-    'Use the copy at this destination. Default: the primary backup, or a copy if the primary backup is missing.',
+    'Use the backup copy stored at this destination. Default: the primary backup, or a copy if the primary backup is missing.',
     'PLACE',
   ),
 }

@@ -39,7 +39,7 @@ export const GAUGES = [
   },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
-  {name: 'runs', labelNames: ['outcome'], help: 'Number of recorded runs by outcome: ok, failed or open.'},
+  {name: 'runs', labelNames: ['outcome'], help: 'Number of recorded autopilot runs by outcome: ok, failed or open.'},
   {
     name: 'notifications_waiting',
     labelNames: ['channel'],

@@ -37,19 +37,23 @@ import {isTimeZone} from '../../domain/time/zone.js'
 const schedule = titled('schedule', z.string().check(z.refine(isSchedule)))
 const identifier = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
 const uniqueName = (noun: string) =>
-  described(identifier, `Unique name of the ${noun}. Use letters, digits, dots, dashes and underscores.`)
+  described(
+    identifier,
+    `Unique name of the ${noun}. The name can contain letters, digits, dots, dashes and underscores.`,
+  )
 
 /** A key that is accepted so that config files of other tools load. `settings-of.ts` warns about it. */
-const ignored = <T extends z.ZodMiniType>(schema: T, reason: string) => optional(schema, `Has no effect. ${reason}`)
+const ignored = <T extends z.ZodMiniType>(schema: T, reason: string) =>
+  optional(schema, `This config key is accepted but ignored. ${reason}`)
 
 const clusterNode = z.strictObject({
   host: described(text, 'Host name or IP address of the node.'),
-  priority: optional(z.int(), 'The autopilot tries nodes with a lower number first.', 0),
+  priority: optional(z.int(), 'The autopilot tries to connect to nodes with a lower `priority` number first.', 0),
 })
 
 const cluster = z.strictObject({
   enabled: ignored(z.boolean(), 'The autopilot detects a cluster automatically.'),
-  name: ignored(text, 'The autopilot reads the name from the cluster.'),
+  name: ignored(text, 'The autopilot reads the cluster name from Proxmox VE.'),
   nodes: optional(z.array(clusterNode), 'More nodes to connect to when `hypervisor.host` is unreachable.'),
   quorum_required: ignored(z.boolean(), 'The autopilot never changes a cluster that has no quorum.'),
   migrate_before_update: ignored(z.boolean(), 'A node upgrade always migrates the guests first.'),
@@ -59,17 +63,20 @@ const cluster = z.strictObject({
 })
 
 const hypervisor = z.strictObject({
-  type: optional(z.literal('proxmox'), 'Hypervisor type. Only Proxmox VE is supported here.', 'proxmox'),
+  type: optional(z.literal('proxmox'), 'Hypervisor type. Proxmox VE is the only supported hypervisor type.', 'proxmox'),
   context: optional(
     text,
     'Name of the context in `config.yaml` that points to the cluster. Default: the current context.',
   ),
   host: optional(
     text,
-    'Host name or IP address of a node, as an alternative to `context`. Run `homelab auth login` for this address once to trust its certificate.',
+    'Host name or IP address of a node, as an alternative to `context`. Run `homelab auth login` once for the node in `hypervisor.host` to trust its certificate.',
   ),
-  username: optional(text, 'Proxmox user for `host`, such as `root@pam`. Default: the saved login for that address.'),
-  ...secretKeys('password', 'Password for `username`.'),
+  username: optional(
+    text,
+    'Proxmox user for logging in to `hypervisor.host`, such as `root@pam`. Default: the saved login for that address.',
+  ),
+  ...secretKeys('password', 'Password of the Proxmox user in `hypervisor.username`.'),
   cluster: optional(cluster, 'Addresses of additional cluster nodes.'),
 })
 
@@ -94,7 +101,10 @@ const restoreTestAlerts = z.strictObject({
     false,
   ),
   on_failure: optional(z.boolean(), 'Send the event `restore_test_failed` when a restore test fails.', true),
-  include_rto_metrics: ignored(z.boolean(), 'Notifications always include the restore time.'),
+  include_rto_metrics: ignored(
+    z.boolean(),
+    'Notifications about restore tests always include how long the restore took.',
+  ),
 })
 
 const restoreTesting = z.strictObject({
@@ -103,28 +113,35 @@ const restoreTesting = z.strictObject({
     schedule,
     'Schedule on which the daemon runs restore tests. Without a schedule, restore tests run only when you start them.',
   ),
-  random_services: optional(count, 'Number of services to test in each run. Services take turns.', 3),
+  random_services: optional(
+    count,
+    'Number of services whose backups are tested in each run of restore tests. Restore tests rotate through the services.',
+    3,
+  ),
   vmid_range: optional(
     z.string().check(z.refine((text) => parseVmidSpan(text).isOk())),
     'Range of VMIDs for the temporary guests that restore tests create.',
     '99000-99099',
   ),
-  storage: optional(text, 'Proxmox storage for the disks of test guests. Default: the storage of the original guest.'),
+  storage: optional(
+    text,
+    'Proxmox storage for the disks of the temporary guests that restore tests create. Default: the storage of the original guest.',
+  ),
   rto_target_minutes: optional(
     z.number().check(z.minimum(1)),
-    'Recovery time objective in minutes. A restore test fails if the restore takes longer.',
+    'Recovery time objective in minutes. A restore test fails if the restore takes longer than `rto_target_minutes`.',
   ),
   cleanup_after_test: optional(
     z.boolean(),
-    'Delete each test guest after its test. Set to `false` to keep test guests until the next run.',
+    'Delete the temporary guest after each restore test. Set `cleanup_after_test: false` to keep the temporary guests until the next restore test run.',
     true,
   ),
   cleanup_delay_minutes: optional(
     z.number().check(z.minimum(0)),
-    'Minutes to wait before deleting a test guest, so that you can inspect the guest.',
+    'Minutes to wait before deleting the temporary guest of a restore test, so that you can inspect the guest.',
     0,
   ),
-  test_environment: ignored(z.looseObject({}), 'Test guests always run without a network.'),
+  test_environment: ignored(z.looseObject({}), 'The temporary guests of restore tests always run without a network.'),
   notifications: optional(restoreTestAlerts, 'Notifications about the results of restore tests.'),
 })
 
@@ -145,11 +162,11 @@ const destinationKeys = {
   ...secretKeys('repository_password', 'Password of the restic repository.'),
   environment_file: optional(
     text,
-    'File with environment variables for restic, such as `AWS_ACCESS_KEY_ID`. Write one `NAME=value` per line.',
+    'File with environment variables for restic, such as `AWS_ACCESS_KEY_ID`. In the restic environment file, write one `NAME=value` per line.',
   ),
   retention: optional(
     retention,
-    'Number of old backups to keep. If you set `retention`, only the rules that you list apply.',
+    'Number of old backups to keep. If you set `retention`, your rules replace all the default retention rules.',
     {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6},
   ),
   retention_days: optional(
@@ -181,41 +198,44 @@ const copy = z.strictObject({
   ),
   rate: optional(
     titled('size', z.string().check(z.refine((value) => parseSize(value).unwrapOr(0) > 0))),
-    'Bandwidth limit per second, such as `5MiB`. Default: no limit.',
+    'Bandwidth limit per second for copying backups, such as `5MiB`. Default: no limit.',
   ),
   prune: optional(
     z.boolean(),
-    'Delete copies that the retention rules no longer keep. Set to `false` for append-only storage.',
+    'Delete backup copies that the retention rules no longer keep. Set `prune: false` if the backup destination is append-only.',
     true,
   ),
   place: optional(
     text,
-    'Physical location of the destination, such as `home`, `office` or a node name. `homelab autopilot status --lost` uses the location to show which backups survive a disaster. Default: derived from the address of the destination.',
+    'Physical location of the backup destination, such as `home`, `office` or a node name. `homelab autopilot status --lost` uses the location of each destination to show which backups survive a disaster. Default: derived from the address of the destination.',
   ),
 })
 
 const destination = z.strictObject({
-  name: optional(identifier, 'Unique name of the destination. Default: the value of `type`.'),
-  type: described(z.enum(['local', 'nfs', 'cloud']), 'Kind of destination. The value only serves as the default name.'),
-  path: optional(path, 'Folder on this machine in which to store the copies.'),
+  name: optional(identifier, 'Unique name of the backup destination. Default: the value of `type`.'),
+  type: described(
+    z.enum(['local', 'nfs', 'cloud']),
+    'Kind of backup destination. The `type` of a backup destination only serves as its default name.',
+  ),
+  path: optional(path, 'Folder on this machine in which to store the backup copies.'),
   ...z.omit(copy, {name: true, root: true}).shape,
 })
 
 const syncJob = z.looseObject({
-  name: optional(identifier, 'Unique name of the destination. Default: the value of `target_datastore`.'),
+  name: optional(identifier, 'Unique name of the backup destination. Default: the value of `target_datastore`.'),
   target_server: described(text, 'Host name of the Proxmox Backup Server that pulls the backups.'),
-  target_datastore: described(identifier, 'Datastore on the target server.'),
-  schedule: optional(schedule, 'Schedule on which the target server pulls the backups.', 'daily'),
+  target_datastore: described(identifier, 'Datastore on the Proxmox Backup Server that pulls the backups.'),
+  schedule: optional(schedule, 'Schedule on which the second Proxmox Backup Server pulls the backups.', 'daily'),
   place: copy.shape.place,
 })
 
-const FROM_STORAGE = 'The autopilot uses the settings of the Proxmox storage.'
+const FROM_STORAGE = 'The autopilot uses the settings of the backup storage as configured in Proxmox VE.'
 
 const backupServer = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to ignore the `proxmox_backup_server` section.', true),
   server: described(
     text,
-    'Host name of the Proxmox Backup Server. The cluster must already have a storage for this server and datastore.',
+    'Host name of the Proxmox Backup Server. The Proxmox Backup Server datastore must already be added to the cluster as a storage.',
   ),
   datastore: described(text, 'Datastore on the Proxmox Backup Server.'),
   sync_jobs: optional(
@@ -239,15 +259,19 @@ const directStorage = z.strictObject({
   shared: ignored(z.boolean(), FROM_STORAGE),
   node_paths: optional(
     z.record(z.string(), path),
-    'Storage path for individual nodes, by node name. An entry overrides `path` for the guests on that node.',
+    'Storage path for individual nodes, by node name. An entry in `node_paths` overrides the backup storage `path` for the guests on that node.',
   ),
 })
 
 const backup = z.strictObject({
-  enabled: optional(z.boolean(), 'Set to `false` to back up only the services that have `backup: true`.', true),
+  enabled: optional(
+    z.boolean(),
+    'Set `backup.enabled: false` to back up only the services that have `backup: true`.',
+    true,
+  ),
   schedule: optional(
     schedule,
-    'Schedule on which the daemon runs backups. A backup counts as stale after two intervals.',
+    'Schedule on which the daemon runs backups. A backup counts as stale when it is older than two intervals of the backup schedule.',
     '03:30',
   ),
   ...destinationKeys,
@@ -259,18 +283,25 @@ const backup = z.strictObject({
   ),
   compression_level: optional(
     compressionLevel,
-    'Compression level for archives of files. Higher levels are slower and produce smaller archives. Default: 3 for zstd, 6 for gzip, 1 for lz4.',
+    'Compression level for archives of files. Higher compression levels are slower and produce smaller archives. Default: 3 for zstd, 6 for gzip, 1 for lz4.',
   ),
-  command_timeout: optional(duration, 'Time limit for each `pre` and `post` hook.', '1h'),
+  command_timeout: optional(
+    duration,
+    'Time limit for each `pre` and `post` hook (the commands that run before and after a backup).',
+    '1h',
+  ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
-  destinations: optional(z.array(destination), 'Alternative syntax for `copies`. Prefer `copies` in new config files.'),
+  destinations: optional(
+    z.array(destination),
+    'Alternative syntax for `backup.copies`, the list of additional backup destinations. In new config files, prefer `backup.copies` to `backup.destinations`.',
+  ),
   proxmox_backup_server: optional(
     backupServer,
-    'Proxmox Backup Server for backups of VMs and containers. Overrides `direct_storage` and `storage`.',
+    'Proxmox Backup Server for backups of VMs and containers. `proxmox_backup_server` overrides `direct_storage` and `storage` as the destination of guest backups.',
   ),
   direct_storage: optional(
     directStorage,
-    'Selects the Proxmox storage for backups of VMs and containers by its path. Overrides `storage`.',
+    'Selects the Proxmox storage for backups of VMs and containers by its path. `direct_storage` overrides `storage` as the destination of guest backups.',
   ),
   restore_testing: optional(restoreTesting, 'Settings for restore tests.'),
 })
@@ -292,13 +323,13 @@ const monitoring = z.strictObject({
   timeout: optional(duration, 'Time limit for one health check.', '10s'),
   uplink: optional(
     z.array(z.string().check(z.regex(/^(?:\[[\da-fA-F:]+\]|[^\s/@:-][^\s/@:]*):\d+$/))),
-    'Public servers, as `host:port`, for testing the internet connection. The connection counts as down if all of these servers are unreachable.',
+    'Public servers, as `host:port`, for testing the internet connection. The internet connection counts as down if all `uplink` servers are unreachable.',
     ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443'],
   ),
   maintenance: optional(z.array(maintenanceWindow), 'Maintenance windows during which failed checks send no alerts.'),
   alert_cooldown: optional(
     duration,
-    'Period for limiting repeated alerts. A service that goes down three times within this period is reported as unstable. The first reminder of an outage follows after four periods.',
+    'Period for limiting repeated alerts. A service that goes down three times within `alert_cooldown` is reported as unstable. The first reminder of an ongoing outage is sent after four times the `alert_cooldown` duration.',
     '1h',
   ),
 })
@@ -306,7 +337,11 @@ const monitoring = z.strictObject({
 const event = titled('event', z.enum([...Object.keys(EVENT_GROUPS), ...EVENT_NAMES]))
 const channelBase = {
   name: optional(text, 'Name of the notification channel. Default: the value of `type`.'),
-  on: optional(z.union([event, z.array(event)]), 'Events or event groups to send through this channel.', 'failure'),
+  on: optional(
+    z.union([event, z.array(event)]),
+    'Events or event groups to send through this notification channel.',
+    'failure',
+  ),
 }
 
 /** Returns the keys that a kind of channel has in the file. */
@@ -329,7 +364,7 @@ const channel = z.discriminatedUnion(
 
 const checkTimeout = optional(
   duration,
-  'Time limit for this check. Default: `monitoring.timeout`, or 10s in a restore test.',
+  'Time limit for this health check. Default: `monitoring.timeout`, or 10s in a restore test.',
 )
 
 const healthCheck = z.discriminatedUnion(
@@ -340,7 +375,10 @@ const healthCheck = z.discriminatedUnion(
       : [type, ...otherTypes].map((name) =>
           z.strictObject({
             timeout: checkTimeout,
-            type: described(z.literal(name), name === type ? description : `Alias for the check type \`${type}\`.`),
+            type: described(
+              z.literal(name),
+              name === type ? description : `Alternative name for the health check type \`${type}\`.`,
+            ),
             ...settings,
           }),
         ),
@@ -351,7 +389,7 @@ const serviceRestoreTesting = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to exclude the service from restore tests.', true),
   priority: optional(
     z.enum(PRIORITIES),
-    'A service with `high` priority is tested twice as often as the others. A service with `low` priority gets its first test last.',
+    'A service with `high` priority gets restore tests twice as often as the others. A service with `low` priority gets its first restore test after all other services.',
     'normal',
   ),
   health_checks: optional(
@@ -363,19 +401,22 @@ const serviceRestoreTesting = z.strictObject({
 const update = z.strictObject({
   strategy: described(
     z.enum([...PACKAGE_MANAGERS, 'compose', 'script', 'plugin']),
-    'Update method. `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `script` runs `command`, and `plugin` calls a plugin.',
+    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `script` runs `command`, and `plugin` calls a plugin.',
   ),
-  command: optional(words, 'Command that installs the update. Required for the `script` strategy.'),
-  check: optional(words, 'Command that prints one line per available update. Only for the `script` strategy.'),
+  command: optional(words, 'Command that installs the update. The update strategy `script` requires `command`.'),
+  check: optional(
+    words,
+    'Command that prints one line per available update. This command is used only with the update strategy `script`.',
+  ),
   undo: optional(
     words,
-    'Command that rolls back the update on a host without snapshots. Only for the `script` strategy.',
+    'Command that rolls back the update on a host without snapshots. This command is used only with the update strategy `script`.',
   ),
   plugin: ownPlugin,
   ...pluginKeys,
   host: optional(
     sshAddress,
-    'Host on which the update runs over SSH. Required for `libvirt` services unless a plugin updates them. Default: the guest itself, or the `host` of the service.',
+    'Host on which the update runs over SSH. `libvirt` services require `update.host` unless a plugin updates them. Default: the guest itself, or the `host` of the service.',
   ),
   snapshot: optional(
     z.boolean(),
@@ -388,18 +429,18 @@ const update = z.strictObject({
 const updates = z.strictObject({
   mode: optional(
     z.enum(['report', 'apply']),
-    'With `report`, the daemon only notifies you of available updates. With `apply`, the daemon installs the updates.',
+    'In the update mode `report`, the daemon only notifies you of available updates. In the update mode `apply`, the daemon installs available updates.',
     'report',
   ),
   schedule: optional(schedule, 'Schedule on which the daemon checks for updates or installs them.', '04:30'),
   window: optional(
     duration,
-    'Maximum delay for a scheduled update. If the daemon was offline for longer, the update waits for the next scheduled time.',
+    'How long after its scheduled time a missed update may still start. If the daemon was offline for longer than `updates.window`, a missed update waits for the next scheduled time.',
     '2h',
   ),
   keep_snapshot: optional(
     duration,
-    'Time to keep the snapshot after a successful update. `homelab autopilot rollback` needs this snapshot.',
+    'Time to keep the pre-update snapshot after a successful update. `homelab autopilot rollback` needs the snapshot taken before the update.',
     '24h',
   ),
 })
@@ -408,7 +449,7 @@ const commonService = {
   name: uniqueName('service'),
   type: described(
     z.enum([...SERVICES.map(({type}) => type), ...PRESET_NAMES]),
-    'Service type. The type determines what is backed up and which additional keys are allowed.',
+    'Service type. The service type determines what is backed up and which additional keys are allowed.',
   ),
   enabled: optional(
     z.boolean(),
@@ -419,20 +460,23 @@ const commonService = {
   ...fileSettings,
   unit: optional(
     text,
-    'Name of the systemd unit to check, start and stop. Only for the service type `systemd`. Default: the name of the service.',
+    'Name of the systemd unit to check, start and stop. The `unit` key applies only to the service type `systemd`. Default: the name of the service.',
   ),
   health_checks: optional(
     z.array(healthCheck),
-    'Health checks for the service. An empty list also turns off the check that a guest is running. Default: the built-in check of the service type.',
+    'Health checks for the service. An empty `health_checks` list also turns off the built-in check that a guest is running. Default: the built-in check of the service type.',
   ),
-  update: optional(update, 'Update settings for the service. The autopilot only updates services that have this key.'),
+  update: optional(
+    update,
+    'Update settings for the service. The autopilot only updates services that have an `update` key.',
+  ),
   depends_on: optional(
     words,
-    'Services that this service needs. When a dependency is down, the autopilot alerts only about the dependency.',
+    'Services that this service needs. When a dependency is down, the autopilot alerts about the dependency, not about the services that need it.',
   ),
   external_url: optional(
     webAddress,
-    'Public URL of the service. The autopilot checks this URL separately from the other health checks.',
+    'Public URL of the service. The autopilot checks the public URL of a service separately from the other health checks.',
   ),
   restore_testing: optional(serviceRestoreTesting, 'Restore test settings for the service.'),
 }
@@ -443,16 +487,19 @@ const service = z.strictObject(
 const restoreStep = z.strictObject({
   restore: described(
     words,
-    'Services to restore, or `all`. The drill first restores the services that they depend on.',
+    'Services to restore, or `all`. A recovery drill restores the dependencies of a service before the service itself.',
   ),
 })
 
 const drill = z.strictObject({
   name: uniqueName('drill'),
-  target: optional(duration, 'Time limit for the drill. A drill that takes longer fails.'),
+  target: optional(
+    duration,
+    'Time limit for the recovery drill. A recovery drill fails if it takes longer than its `target` time.',
+  ),
   steps: optional(
     z.array(z.union([text, restoreStep])).check(z.minLength(1)),
-    'Steps of the drill, in order. A string describes a manual task, and a map with `restore` restores services.',
+    'Steps of the drill, in order. A drill step is either text that describes a manual task, or a map with `restore` that names services to restore.',
     [{restore: 'all'}],
   ),
 })
@@ -464,7 +511,7 @@ export const serviceSchema = service
 const listOf = <T extends z.ZodMiniType>(item: T) => z.nullable(z.array(item))
 
 const dashboard = z.strictObject({
-  url: described(webAddress, 'URL at which you open the dashboard. Notifications link to this URL.'),
+  url: described(webAddress, 'URL at which you open the dashboard. Notifications link to the dashboard URL.'),
 })
 
 const common = {
@@ -478,30 +525,33 @@ const common = {
   ),
   environment: optional(
     z.array(z.string().check(z.regex(/^[A-Za-z_]\w*$/))),
-    'Names of additional environment variables to pass to hooks, checks, plugins and commands. These programs otherwise get only basic variables such as `PATH` and `HOME`.',
+    'Names of additional environment variables to pass to hooks, checks, plugins and commands. By default, hooks, checks, plugins and commands get only basic environment variables such as `PATH` and `HOME`.',
   ),
   program_timeout: optional(
     duration,
     'Time limit for programs such as tar and restic that have no shorter limit.',
     '12h',
   ),
-  state_dir: optional(path, 'Folder for the state database. Default: `autopilot` inside the state folder of homelab.'),
+  state_dir: optional(
+    path,
+    'Folder for the database in which the autopilot keeps its state. Default: `autopilot` inside the state folder of homelab.',
+  ),
   backup: optional(backup, 'Backup schedule, destinations and retention.'),
   monitoring: optional(monitoring, 'Settings that apply to all health checks.'),
   heartbeat: optional(
     webAddress,
-    'URL that the autopilot requests after each round of checks, so that an external monitor notices when the autopilot stops. While a service is down, the autopilot appends `/fail` to this URL.',
+    'URL that the autopilot requests after each round of health checks, so that an external monitor notices when the autopilot stops. While a service is down, the autopilot appends `/fail` to the heartbeat URL to alert the external monitor.',
   ),
   dashboard: optional(dashboard, 'Settings for the dashboard.'),
   updates: optional(updates, 'Schedule and mode for the updates of all services.'),
   notifications: optional(listOf(channel), 'Notification channels that receive alerts.'),
   guests: optional(
     z.literal('all'),
-    'Set to `all` to treat every VM and container as a service, including guests that you create later. Guests listed under `services` keep their own settings.',
+    'Set `guests: all` to have the autopilot manage every VM and container, including guests that you create later. With `guests: all`, guests that are also listed under `services` keep their own settings.',
   ),
   except: optional(
     z.array(z.union([z.int(), z.string().check(z.refine((value) => parseExcept([value]).isOk()))])),
-    'Guests to exclude from `guests: all`. List names, VMIDs or selectors such as `tag=test`.',
+    'Guests to exclude from `guests: all`. List the guests to exclude by name, VMID or a selector such as `tag=test`.',
   ),
   services: optional(listOf(service), 'Services to back up, monitor and update.'),
   drills: optional(z.array(drill), 'Disaster recovery drills that `homelab autopilot drill` can run.'),
@@ -511,7 +561,7 @@ export const autopilotSchema = z.strictObject({
   ...common,
   global: optional(
     z.strictObject(common),
-    'Optional wrapper that accepts every other top-level key. A key must not appear both here and at the top level.',
+    'Optional section that can contain any other top-level key of the config file. A key must not appear both under `global` and at the top level of the config file.',
   ),
 })
 

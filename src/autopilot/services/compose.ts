@@ -18,10 +18,13 @@ const {backup_paths: _, ...settings} = fileSettings
 export const compose: ServiceKind = {
   type: 'docker',
   description:
-    'A Docker Compose project. The backup contains the project folder, the volumes and the bind mounts. The built-in check tests that all containers are running and none is unhealthy.',
+    'A Docker Compose project. The backup of a Docker Compose project contains the project folder, the volumes and the bind mounts. The built-in health check tests that all containers are running and none is unhealthy.',
   settings: {
     ...settings,
-    compose: optional(path, 'Folder or Compose file of the project. Required for the service type `docker`.'),
+    compose: optional(
+      path,
+      'Folder or Compose file of the Docker Compose project. The service type `docker` requires the `compose` key.',
+    ),
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
   // tar would restore files to another place if their paths contained `..`.

@@ -4,7 +4,8 @@ import {fileSettings, listedFiles, missingPaths} from './paths.js'
 /** Folders and files. */
 export const generic: ServiceKind = {
   type: 'generic',
-  description: 'Any folders and files. This service type has no built-in check.',
+  description:
+    'A service that backs up any folders and files that you list. The service type `generic` has no built-in health check.',
   settings: fileSettings,
   missing: missingPaths,
   files: listedFiles,

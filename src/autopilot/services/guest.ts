@@ -16,7 +16,7 @@ const POWER_MS = 600_000
 export const vm: ServiceKind = {
   type: 'vm',
   description:
-    'A Proxmox VE virtual machine. Proxmox VE creates the backup with vzdump. The built-in check tests that the VM is running.',
+    'A Proxmox VE virtual machine. Proxmox VE creates the backup with vzdump. The built-in health check tests that the VM is running.',
   settings: {
     vmid: optional(
       z.int().check(z.minimum(100)),
@@ -26,7 +26,10 @@ export const vm: ServiceKind = {
       text,
       'Proxmox storage for the backups of this guest. Default: the storage that the `backup` section selects.',
     ),
-    node: optional(text, 'Has no effect. The autopilot finds the guest on any node.'),
+    node: optional(
+      text,
+      'This config key is accepted but ignored. The autopilot finds out by itself which node a guest is on.',
+    ),
   },
   withoutFiles: 'add a second service of type generic',
   read: ({storage, vmid}: Pick<ServiceSettings, 'storage' | 'vmid'>) => defined({storage, vmid}),
@@ -53,5 +56,5 @@ export const lxc: ServiceKind = {
   ...vm,
   type: 'lxc',
   description:
-    'A Proxmox VE container. Proxmox VE creates the backup with vzdump. The built-in check tests that the container is running.',
+    'A Proxmox VE container. Proxmox VE creates the backup with vzdump. The built-in health check tests that the container is running.',
 }

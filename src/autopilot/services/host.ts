@@ -15,7 +15,7 @@ const OTHER_PATHS = ['/etc']
 export const host: ServiceKind = {
   type: 'host',
   description:
-    'The system configuration of a host. Without `backup_paths`, the backup contains `/etc`. On a Proxmox VE node, the backup instead contains `/etc/pve`, the cluster database, the network configuration and the host names.',
+    'The system configuration of a host. Without `backup_paths`, the backup of a `host` service contains `/etc`. On a Proxmox VE node, the default backup of a `host` service contains `/etc/pve`, the cluster database, the network configuration and the host names.',
   settings: fileSettings,
   files: {
     paths: pathsOf,

@@ -21,7 +21,7 @@ const {host, post, pre} = fileSettings
 export const libvirt: ServiceKind = {
   type: 'libvirt',
   description:
-    'A libvirt virtual machine. The backup contains the domain definition, the disks and the UEFI variables. The built-in check tests that the VM is running.',
+    'A libvirt virtual machine. The backup of a libvirt VM contains the domain definition, the disks and the UEFI variables. The built-in health check tests that the VM is running.',
   settings: {
     domain: optional(
       z.string().check(z.regex(/^[^\s/-][^\s/]*$/)),
@@ -29,7 +29,7 @@ export const libvirt: ServiceKind = {
     ),
     backup_paths: optional(
       z.array(path),
-      'Additional folders into which an in-place restore may write disks. Needed to restore a deleted VM whose disks were outside `/var/lib/libvirt`.',
+      'Additional folders into which an in-place restore may write the disks of a libvirt VM. Set `backup_paths` to restore a deleted libvirt VM whose disks were outside `/var/lib/libvirt`.',
     ),
     host,
     post,

@@ -11,16 +11,16 @@ import type {Fields, Missing, ServiceFiles} from './kind.js'
 export const fileSettings = {
   host: optional(
     sshAddress,
-    'Host on which the service runs, such as `root@pve1`. SSH must work without a password. Default: this machine.',
+    'Host on which the service runs, such as `root@pve1`. The autopilot must be able to log in to the host over SSH without a password. Default: this machine.',
   ),
   pre: optional(
     text,
-    'Shell command to run before the backup, for example to dump a database. If the command fails, no backup is stored.',
+    'Shell command to run before the backup, for example to dump a database. If the `pre` command fails, no backup is stored.',
   ),
   post: optional(text, 'Shell command to run after the backup, even if the backup failed.'),
   backup_paths: optional(
     z.array(path),
-    'Folders and files to back up. Required for the service types `generic` and `systemd` unless `backup` is `false`.',
+    'Folders and files to back up. The service types `generic` and `systemd` require `backup_paths` unless `backup` is `false`.',
   ),
   sqlite: optional(
     z.string().check(z.regex(/^[\w.-]+$/)),

@@ -10,7 +10,7 @@ interface UnitService extends ServiceSettings {
 /** A unit of systemd, with its files. */
 export const systemd: ServiceKind = {
   type: 'systemd',
-  description: 'A systemd unit and its files. The built-in check tests that the unit is active.',
+  description: 'A systemd unit and its files. The built-in health check tests that the unit is active.',
   settings: fileSettings,
   missing: missingPaths,
   read: ({name, unit = name}) => ({unit: String(unit)}),

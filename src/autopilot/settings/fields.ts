@@ -21,7 +21,7 @@ export const webAddress = titled(
 export const sshAddress = titled('SSH address', z.string().check(z.regex(/^(?:ssh:\/\/)?[^\s/-][^\s/]*$/)))
 export const sshHost = optional(
   sshAddress,
-  'Host on which the check runs over SSH. Default: the `host` of the service, or this machine.',
+  'Host on which the health check runs over SSH. Default: the `host` of the service, or this machine.',
 )
 
 export const pluginName = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))

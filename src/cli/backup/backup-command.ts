@@ -14,7 +14,7 @@ export const backupArg = Args.string({
 
 export const backupNodeFlag = {
   node: textFlag(
-    'Node that stores the backup. Needed only if several nodes have a backup with the same volume ID.',
+    'Node that stores the backup. --node is needed only if several nodes have a backup with the same volume ID.',
     'NODE',
   ),
 }

@@ -12,14 +12,19 @@ import {memoryCeilingFlag, newcomerOf} from '../placement-flags.js'
 const MIB = 1024 ** 2
 
 export const restoreFlags = {
-  as: textFlag('Restore as a new guest with this name. The new guest gets a free VMID unless you set --vmid.', 'NAME'),
+  as: textFlag(
+    'Restore the backup as a new guest with this name. The new guest gets a free VMID unless you set --vmid.',
+    'NAME',
+  ),
   vmid: countFlag({
     description: 'VMID for the restored guest. The VMID must not be in use.',
     exclusive: ['in-place'],
     min: 100,
   }),
   ...duplicateFlag,
-  'in-place': Flags.boolean({description: 'Overwrite the original guest. You confirm by typing its name.'}),
+  'in-place': Flags.boolean({
+    description: 'Overwrite the original guest with the backup. To confirm overwriting a guest, you type its name.',
+  }),
   stop: Flags.boolean({
     description: 'With --in-place, stop the guest first if it is running.',
     dependsOn: ['in-place'],
@@ -32,28 +37,30 @@ export const restoreFlags = {
   node: textFlag('Node to restore to. Default: chosen automatically.', 'NODE'),
   ...memoryCeilingFlag,
   'backup-node': textFlag(
-    'Node that stores the backup. Needed only if several nodes have a backup with the same volume ID.',
+    'Node that stores the backup. --node is needed only if several nodes have a backup with the same volume ID.',
     'NODE',
   ),
   storage: textsFlag(
-    'Storage for the restored disks. Use OLD:NEW to map one storage to another; repeatable.',
+    'Storage for the restored disks. To restore the disks from storage OLD to storage NEW, pass OLD:NEW; repeatable.',
     'STORAGE',
   ),
   start: Flags.boolean({
     allowNo: true,
-    description: 'Start the guest after the restore. With --in-place, a guest that was running is started by default.',
+    description:
+      'Start the guest after the restore. By default, an in-place restore starts the guest again if it was running before.',
   }),
   live: Flags.boolean({
-    description: 'Start the VM while the restore is still running. Requires a backup on Proxmox Backup Server.',
+    description:
+      'Start the VM while the restore is still running. A live restore requires a backup on Proxmox Backup Server.',
   }),
   bandwidth: bandwidthFlag({
-    description: 'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second.',
   }),
   pool: textFlag('Add the restored guest to this resource pool.', 'POOL'),
   'keep-network': Flags.boolean({
     allowNo: true,
     description:
-      'Keep the network interfaces connected. By default, restoring as a new guest disconnects the network interfaces.',
+      'Keep the network interfaces of the restored guest connected. By default, restoring as a new guest disconnects the network interfaces.',
     helpGroup: 'Overrides',
   }),
   'keep-mounts': Flags.boolean({
@@ -62,17 +69,22 @@ export const restoreFlags = {
       'Keep the bind mounts of a container (root@pam only). By default, a container restored as a new guest has no bind mounts.',
     helpGroup: 'Overrides',
   }),
-  bridge: textFlag('Connect all network interfaces to this bridge and remove their VLAN tags.', 'BRIDGE', 'Overrides'),
+  bridge: textFlag(
+    'Connect all network interfaces of the restored guest to this bridge and remove their VLAN tags.',
+    'BRIDGE',
+    'Overrides',
+  ),
   memory: memoryFlag({description: 'Amount of memory, e.g. 2GiB.', helpGroup: 'Overrides'}),
   cores: countFlag({description: 'Number of CPU cores.', helpGroup: 'Overrides', max: 8192}),
   tag: textsFlag('Give the restored guest this tag instead of the tags in the backup; repeatable.', 'TAG', 'Overrides'),
   'on-boot': Flags.boolean({
     allowNo: true,
-    description: 'Start the guest when its node boots. Off by default when you restore as a new guest.',
+    description:
+      'Start the guest when its node boots. By default, a backup restored as a new guest does not start at boot.',
     helpGroup: 'Overrides',
   }),
   set: textsFlag(
-    'Override a configuration option, e.g. description=test. Disk options are not allowed; repeatable.',
+    'Override a configuration option of the restored guest, e.g. description=test. --set cannot override disk options; repeatable.',
     'KEY=VALUE',
     'Overrides',
   ),

@@ -40,7 +40,7 @@ export const loginFlags = {
     helpValue: 'NAME',
   }),
   'secret-command': textFlag(
-    'Run this command to get the token secret or password. The command runs without a shell.',
+    'Run this command to get the token secret or password. The secret command runs without a shell.',
     'COMMAND',
     'Login',
   ),

@@ -37,7 +37,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
       description: "Create a linked clone, which shares the template's disks instead of copying them.",
       exclusive: ['storage'],
     }),
-    snapshot: textFlag('Clone this snapshot instead of the current state.', 'SNAPSHOT'),
+    snapshot: textFlag('Clone the guest from this snapshot instead of its current state.', 'SNAPSHOT'),
     target: textFlag(
       `Node to create the clone on, or "auto" to choose one. Cloning to another node requires shared storage. Default: the source guest's node.`,
       'NODE|auto',

@@ -13,7 +13,7 @@ export const containerOptions = {
   ...bootOptions(asIs),
   ...inGroup('SOURCE', {
     oci: text(
-      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. Requires Proxmox VE 9.1 or later.',
+      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. OCI images require Proxmox VE 9.1 or later.',
       'REFERENCE',
     ),
     download: only('Download the template if it is not on any storage yet.'),
@@ -35,7 +35,9 @@ export const containerOptions = {
     api: String.raw`mp\d+`,
   }),
   privileged: only('Create a privileged container, whose root user is also root on the node.'),
-  nesting: yesNo('Enable nesting, which systemd needs. On by default for unprivileged containers.'),
+  nesting: yesNo(
+    'Enable the container feature "nesting", which systemd needs. Nesting is on by default for unprivileged containers.',
+  ),
   feature: list('Enable a container feature, e.g. keyctl or mount=nfs (root@pam only)', 'FEATURE', {
     key: 'features',
     api: 'features',
@@ -43,7 +45,7 @@ export const containerOptions = {
   timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's time zone.", 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
     net: list(
-      'Define a network interface in one value, e.g. name=eth1,bridge=vmbr1,ip=dhcp. Use "none" for no network',
+      'Define a network interface in one value, e.g. name=eth1,bridge=vmbr1,ip=dhcp. Use "none" to create the guest without a network interface',
       'NET',
       {
         key: 'nets',

@@ -24,10 +24,14 @@ export const guestOptions = {
   pool: text('Add the guest to this resource pool.', 'POOL'),
   tag: list('Add a tag to the guest', 'TAG', {key: 'tags', api: 'tags'}),
   description: text('Description, shown as notes in the Proxmox VE web UI.', 'TEXT', {send: asIs}),
-  startup: text('Startup order and delays in seconds, e.g. order=2,up=30,down=60.', 'ORDER', {send: startupValue}),
+  startup: text(
+    "Position of the guest in the node's startup order, and delays in seconds, e.g. order=2,up=30,down=60.",
+    'ORDER',
+    {send: startupValue},
+  ),
   start: only('Start the guest after creating it.'),
   'rm-on-failure': only(
-    'Delete the new guest if a later step fails or times out (exit code 11), or if you press Ctrl-C.',
+    'Delete the new guest if a later setup step fails or times out (exit code 11), or if you press Ctrl-C.',
   ),
 }
 
@@ -36,14 +40,15 @@ export const creationFlags = {
   file: Flags.string({
     char: 'f',
     description:
-      'Read guest definitions from a YAML or JSON file, or - for stdin. Flags override the values in the file.',
+      'Read guest definitions from a YAML or JSON file, or - for stdin. Flags override the values in the guest file.',
     helpGroup: 'SOURCE',
     helpValue: 'FILE',
   }),
   ...overcommitFlag,
   ...memoryCeilingFlag,
   'allow-duplicate': Flags.boolean({
-    description: 'Allow a name or static IP address that another guest already uses. Also allows all-digit names.',
+    description:
+      'Allow a name or static IP address that another guest already uses. --allow-duplicate also allows guest names that contain only digits.',
   }),
   ...ifNotExistsFlag,
   ...waitFlags,

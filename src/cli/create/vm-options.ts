@@ -17,7 +17,7 @@ export const vmOptions = {
   ...inGroup('SOURCE', {
     iso: text('Install from this ISO image, e.g. local:iso/debian.iso.', 'VOLUME'),
     image: text(
-      'Create the VM from a disk image, given as a URL or a volume ID such as local:import/debian.qcow2. Requires Proxmox VE 8.4 or later.',
+      'Create the VM from a disk image, given as a URL or a volume ID such as local:import/debian.qcow2. Creating a VM from a disk image requires Proxmox VE 8.4 or later.',
       'VOLUME|URL',
     ),
     'image-storage': text('Storage to download the image to.', 'STORAGE'),
@@ -40,14 +40,16 @@ export const vmOptions = {
     firmware: option(
       Flags.string({
         aliases: ['bios'],
-        description: 'Firmware type. Choosing uefi also adds an EFI disk.',
+        description: 'Firmware type. Choosing uefi firmware also adds an EFI disk to the VM.',
         options: ['bios', 'uefi'] as const,
       }),
       z.optional(z.enum(['bios', 'uefi'])),
       {api: 'bios'},
     ),
-    'secure-boot': yesNo('Enroll the Secure Boot keys. On by default with UEFI firmware.'),
-    tpm: only('Add a TPM 2.0 device. On by default for Windows 11.'),
+    'secure-boot': yesNo(
+      'Enroll the Secure Boot keys. The Secure Boot keys are enrolled by default with UEFI firmware.',
+    ),
+    tpm: only('Add a TPM 2.0 device. Windows 11 VMs get a TPM by default.'),
     cpu: text('CPU type, e.g. host. Default: x86-64-v2-AES.', 'TYPE', {send: asIs}),
     cores: count('Number of CPU cores. Default: 2.', {max: 128}),
     sockets: count('Number of CPU sockets.', {max: 4}, {send: asIs}),
@@ -58,12 +60,12 @@ export const vmOptions = {
     }),
     'disk-size': disk('Size of the boot disk, e.g. 40GiB. Default: 32GiB.'),
     disk: list(
-      'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" for no disk',
+      'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other disk options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" to create the VM without a disk',
       'DISK',
       {key: 'disks', api: String.raw`(?:ide|sata|scsi|virtio)\d+`},
     ),
     net: list(
-      'Add a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. Use "none" for no network',
+      'Add a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. Use "none" to create the guest without a network interface',
       'NET',
       {
         key: 'nets',
@@ -85,8 +87,10 @@ export const vmOptions = {
       {send: asIs},
     ),
     vga: text('Display type: std, virtio, qxl, serial0 or none.', 'DISPLAY', {send: asIs}),
-    serial: yesNo('Add a serial port for a text console. On by default with --image.'),
-    agent: yesNo('Enable the QEMU guest agent. The agent must also be installed inside the VM.', {
+    serial: yesNo(
+      'Add a serial port for a text console. A VM created from a disk image gets a serial port by default.',
+    ),
+    agent: yesNo('Enable the QEMU guest agent. The QEMU guest agent must also be installed inside the VM.', {
       send: (on: boolean) => ok(on ? '1' : '0'),
     }),
   }),

@@ -9,7 +9,9 @@ import type {FlagValues} from '../list-command.js'
 export const moveFlags = {
   ...deviceFlags,
   ...overcommitFlag,
-  'delete-source': Flags.boolean({description: 'Delete the original volume instead of keeping it as an unused disk.'}),
+  'delete-source': Flags.boolean({
+    description: 'After moving the disk, delete the original volume instead of keeping it as an unused disk.',
+  }),
 }
 
 type DiskArgs<Other extends string> = Readonly<Record<Other | 'disk' | 'name', string>>
@@ -42,7 +44,7 @@ export abstract class GuestDiskResizeCommand extends DeviceChangeCommand<
   static override args = {
     name: guestArg,
     disk: diskArg,
-    size: Args.string({description: 'New size, e.g. 40GiB, or the amount to add, e.g. +10GiB.', required: true}),
+    size: Args.string({description: 'New disk size, e.g. 40GiB, or the amount to add, e.g. +10GiB.', required: true}),
   }
   static override flags = resizeFlags
 

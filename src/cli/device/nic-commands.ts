@@ -27,7 +27,7 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
     name: guestArg,
     nic: Args.string({
       description:
-        "Options of the new interface, e.g. bridge=vmbr0,vlan=20 (default bridge: same as the guest's first interface).",
+        "Options of the new network interface, e.g. bridge=vmbr0,vlan=20 (default bridge: same as the guest's first interface).",
       required: true,
     }),
   }
@@ -58,7 +58,7 @@ const sharedSetFlags = {
     exclusive: ['link-up'],
   }),
   'link-up': Flags.boolean({description: 'Reconnect the network interface.'}),
-  rate: textFlag('Rate limit in MB/s, or "none" to remove the limit.', 'MB/s|none'),
+  rate: textFlag('Bandwidth limit of the network interface in MB/s, or "none" to remove the limit.', 'MB/s|none'),
   mac: textFlag('MAC address of the network interface.', 'MAC'),
   mtu: textFlag('MTU in bytes, or "none" to use the default.', 'BYTES|none'),
 }

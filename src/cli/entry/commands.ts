@@ -202,7 +202,7 @@ const nodeOf = ({values}: Place): string => String(values['node'] ?? '')
 /** Flags of changes that must be applied separately. */
 const applyFlags = ({owner, pending}: EntryKind): Interfaces.FlagInput => ({
   ...(pending !== undefined && {
-    apply: Flags.boolean({description: 'Apply the change immediately, along with all other pending changes.'}),
+    apply: Flags.boolean({description: 'Apply the change immediately, along with all other pending network changes.'}),
   }),
   ...((pending ?? owner?.startsWith('firewall')) && confirmFlags),
 })
@@ -254,7 +254,7 @@ export function setOf(kind: EntryKind) {
       ...fieldFlags(kind, false, isSettable),
       ...(clearable.length > 0 && {
         unset: Flags.string({
-          description: 'Clear a setting. Can be repeated.',
+          description: 'Remove the value of this setting. Can be repeated.',
           options: clearable.map(([name]) => flagOf(name)),
           multiple: true,
           multipleNonGreedy: true,

@@ -16,7 +16,7 @@ const dayFlag = Flags.custom<Date>({
   }),
 })
 
-const nodeFlag = textFlag('Node name. Optional if there is only one node.', 'NODE')
+const nodeFlag = textFlag('Node name. The node name is optional if there is only one node.', 'NODE')
 const firewallFlags = {
   guest: textFlag('Use the firewall of this VM or container instead of the cluster firewall.', 'NAME'),
   node: textFlag('Use the firewall of this node instead of the cluster firewall.', 'NODE'),
@@ -28,7 +28,7 @@ export const ownerFlags = {
   firewall: firewallFlags,
   'firewall-rules': {
     ...firewallFlags,
-    group: textFlag('Use the rules of this security group instead of the cluster rules.', 'NAME'),
+    group: textFlag('Use the firewall rules of this security group instead of the cluster firewall rules.', 'NAME'),
   },
 }
 

@@ -19,7 +19,8 @@ export const downloadFlags = {
     description: "Query the web server for the file's name and size before downloading.",
   }),
   'any-certificate': Flags.boolean({
-    description: 'Skip TLS certificate verification for the download. Use --checksum to verify the file instead.',
+    description:
+      'Skip TLS certificate verification for the download. If you skip certificate verification, use --checksum to verify the downloaded file.',
   }),
   ...dryRunFlag,
   ...waitFlags,
@@ -29,7 +30,7 @@ export const downloadFlags = {
 export const compressionFlag = {
   compression: Flags.option({options: COMPRESSIONS})({
     description:
-      'Compression format of the download. The node decompresses the file. Default: detected from the file name.',
+      'Compression format of the download. The node decompresses the downloaded file. Default: detected from the file name.',
   }),
 }
 

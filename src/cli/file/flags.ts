@@ -17,8 +17,8 @@ export function contentOf([, topic]: readonly string[]): FileContent {
 }
 
 export const placeFlags = {
-  storage: textFlag('Storage to use. Required if more than one storage matches.', 'NAME'),
-  node: textFlag('Node to use. Required if several nodes have a local storage with the same name.', 'NAME'),
+  storage: textFlag('Storage to use. --storage is required if more than one storage could hold the file.', 'NAME'),
+  node: textFlag('Node to use. --node is required if several nodes have a local storage with the same name.', 'NAME'),
 }
 
 const checksumFlag = Flags.custom<Checksum>({

@@ -11,9 +11,9 @@ import {arrivedText} from './table.js'
 
 /** Uploads a local file, or the data on stdin, to a storage. */
 export abstract class FileUploadCommand extends BaseCommand {
-  static override description = `Before uploading, the command checks the storage, the file name, the free space and your permissions. An interrupted upload leaves no file on the storage. If you pass a checksum, both homelab and the server verify it.
+  static override description = `Before uploading, the command checks the storage, the file name, the free space and your permissions. An interrupted upload leaves no file on the storage. If you pass a checksum, both homelab and Proxmox VE verify the uploaded file against it.
 
-Proxmox VE needs the file size in advance. When you upload from stdin without --size, the data is first saved to a temporary file.`
+Proxmox VE needs the file size before an upload starts. When you upload from stdin without --size, the data is first saved to a temporary file.`
   static override args = {
     file: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
   }
@@ -25,7 +25,10 @@ Proxmox VE needs the file size in advance. When you upload from stdin without --
       description: "Compute the file's SHA-256 checksum first, so that the server can verify the upload.",
       exclusive: ['checksum', 'checksum-file'],
     }),
-    size: fileSizeFlag({description: 'Exact size of the data on stdin. Setting the size avoids a temporary file.'}),
+    size: fileSizeFlag({
+      description:
+        'Exact size of the data to upload from stdin. With --size, an upload from stdin needs no temporary file.',
+    }),
     force: Flags.boolean({description: 'Overwrite an existing file with the same name.'}),
     'ignore-space': Flags.boolean({description: 'Upload even if the storage reports too little free space.'}),
     ...dryRunFlag,

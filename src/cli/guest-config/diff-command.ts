@@ -17,15 +17,15 @@ interface Side {
 
 /** Compares two configurations. */
 export abstract class GuestConfigDiffCommand extends BaseCommand {
-  static override description = `Name two guests to compare them with each other. Name one guest to compare it with a snapshot (--at) or with its pending changes (--pending).
+  static override description = `Name two guests to compare their configurations. Name one guest to compare its configuration with a snapshot (--at) or with its pending changes (--pending).
 
-A comparison of two guests ignores values that are unique to each guest, such as names, MAC addresses and the VMIDs in volume names. Use --all-keys to include those values.
+A comparison of two guests ignores values that are unique to each guest, such as names, MAC addresses and the VMIDs in volume names. Use --all-keys to also compare the values that are unique to each guest.
 
 The exit code is 0 if the configurations match and 1 if they differ.`
 
   static override args = {
     left: Args.string({description: 'Name or VMID of the guest.', required: true}),
-    right: Args.string({description: 'Name or VMID of the other guest.', required: false}),
+    right: Args.string({description: 'Name or VMID of the guest to compare with.', required: false}),
   }
 
   static override flags = {
@@ -34,7 +34,9 @@ The exit code is 0 if the configurations match and 1 if they differ.`
       exclusive: ['pending'],
       helpValue: 'SNAPSHOT',
     }),
-    pending: Flags.boolean({description: 'Show the changes that will take effect at the next restart.'}),
+    pending: Flags.boolean({
+      description: 'Show the configuration changes that will take effect when the guest next restarts.',
+    }),
     'all-keys': Flags.boolean({
       description: 'Also compare values that are unique to each guest, such as MAC addresses.',
     }),

@@ -23,9 +23,9 @@ import {GuestService} from '../../services/lookup/guests.js'
 
 /** Opens a configuration in an editor, and sends the changes. */
 export abstract class GuestConfigEditCommand extends BaseCommand<ConfigChange> {
-  static override description = `The configuration opens in $VISUAL, $EDITOR or vi. Delete a line to remove that option. When you close the editor, the command shows a diff and asks for confirmation.
+  static override description = `The guest configuration opens in $VISUAL, $EDITOR or vi. Delete a line in the editor to remove that option from the guest. When you close the editor, the command shows a diff and asks for confirmation.
 
-If someone else changes the configuration while you edit, nothing is applied and the exit code is 6. Your edits are then saved to a file.`
+If someone else changes the configuration while you edit, nothing is applied and the exit code is 6. Edits that conflict with someone else's change are saved to a file.`
 
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = {...duplicateFlag, ...confirmFlags, ...waitFlags}

@@ -36,7 +36,7 @@ const FREQUENT: ReadonlySet<string> = new Set([
 export abstract class GuestConfigSetCommand extends GuestActionCommand<ConfigSetFlags, ConfigChange, ConfigPreview> {
   static override description = `Pass each setting as key=value, using the Proxmox VE option names. Use key=@FILE to read a value from a file, or key=@- to read it from stdin. You can select guests with -l or --all instead of naming them.
 
-The output lists any changes that need a restart. If someone else changes the configuration at the same time, nothing is applied and the exit code is 6.`
+The output lists any changes that take effect only after the guest restarts. If someone else changes the configuration at the same time, nothing is applied and the exit code is 6.`
 
   static override args = {
     name: Args.string({description: 'Guest names or VMIDs, followed by key=value settings.', required: false}),
@@ -45,10 +45,10 @@ The output lists any changes that need a restart. If someone else changes the co
   static override flags = {
     ...guestActionFlags,
     delete: textsFlag(
-      'Remove these options. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
+      'Remove these options from the guest configuration. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
       'KEY[,KEY]',
     ),
-    revert: textsFlag('Discard the pending changes to these options.', 'KEY[,KEY]'),
+    revert: textsFlag('Discard the pending changes to these guest options.', 'KEY[,KEY]'),
     ...duplicateFlag,
   }
 

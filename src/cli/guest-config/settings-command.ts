@@ -9,7 +9,7 @@ export const settingFlags = {
   memory: memoryFlag({description: 'Amount of memory, e.g. 8GiB.'}),
   name: textFlag('New name of the guest.', 'NAME'),
   description: textFlag(
-    'Description, shown as notes in the Proxmox VE web UI. Use @FILE to read the text from a file.',
+    'Description, shown as notes in the Proxmox VE web UI. Use @FILE to read the description from a file.',
     'TEXT',
   ),
   tags: textFlag("Replace the guest's tags with this comma-separated list.", 'a,b'),
@@ -20,7 +20,7 @@ export const settingFlags = {
 /** `config set` with flags for the keys that people change most. */
 export abstract class GuestSetCommand extends GuestConfigSetCommand {
   static override description =
-    'Use the flags for common settings. Pass any other Proxmox VE option as key=value. The output lists any changes that need a restart.'
+    'Common guest settings have their own flags. Pass any other Proxmox VE option as key=value. The output lists any changes that take effect only after the guest restarts.'
 
   static override args = GuestConfigSetCommand.args
   static override flags = {...settingFlags, ...GuestConfigSetCommand.flags}

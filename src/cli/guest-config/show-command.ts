@@ -28,17 +28,20 @@ const pendingColumns: readonly Column<PendingValue>[] = [
 /** Shows the configuration of a guest: of the next start, the current one, the difference between the two, or that of a snapshot. */
 export abstract class GuestConfigShowCommand extends BaseCommand<Shown> {
   static override description =
-    'By default, the output includes pending changes, which take effect at the next restart. Use --current to see only the values in effect now, or --pending to see both side by side.'
+    'By default, the output includes pending changes, which take effect at the next restart. Use --current to see only the configuration in effect now, or --pending to see current and pending values side by side.'
 
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
 
   static override flags = {
     ...listFlags,
     pending: Flags.boolean({
-      description: 'Show current and pending values side by side.',
+      description: 'Show the current and pending configuration values side by side.',
       exclusive: ['current', 'at'],
     }),
-    current: Flags.boolean({description: 'Show the values in effect now, without pending changes.', exclusive: ['at']}),
+    current: Flags.boolean({
+      description: 'Show the configuration in effect now, without pending changes.',
+      exclusive: ['at'],
+    }),
     at: textFlag('Show the configuration saved in this snapshot.', 'SNAPSHOT'),
   }
 

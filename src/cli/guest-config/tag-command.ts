@@ -22,7 +22,7 @@ const VERBS = {
   set: {verb: 'tag', past: 'tagged'},
 } as const
 
-export const tagSetFlags = {...guestActionFlags, none: Flags.boolean({description: 'Remove all tags.'})}
+export const tagSetFlags = {...guestActionFlags, none: Flags.boolean({description: 'Remove all tags from the guest.'})}
 
 export const tagRenameArgs = {
   name: Args.string({description: 'The old tag, followed by the new tag.', required: false}),
@@ -33,7 +33,8 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
   static override usage: string | undefined = undefined
   static override args = {
     name: Args.string({
-      description: 'Guest name or VMID, followed by the tags. With -l or --all, pass only the tags.',
+      description:
+        'Guest name or VMID, followed by the tags. If you select guests with -l or --all, pass only the tags as arguments.',
       required: false,
     }),
   }

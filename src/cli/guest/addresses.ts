@@ -69,7 +69,10 @@ const networkFlag = Flags.custom<Cidr>({
 /** Flags that choose one of a guest's addresses. */
 export const addressFilterFlags = {
   net: cardFlag({description: 'Use an IP address of this network interface, e.g. 1 or net1.', helpGroup: 'ADDRESS'}),
-  cidr: networkFlag({description: 'Use an IP address in this subnet, e.g. 192.0.2.0/24.', helpGroup: 'ADDRESS'}),
+  cidr: networkFlag({
+    description: "Use the guest's IP address in this subnet, e.g. 192.0.2.0/24.",
+    helpGroup: 'ADDRESS',
+  }),
 }
 
 export interface AddressFilterFlags {

@@ -25,7 +25,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     ...nativeFlag,
     'older-than': durationFlag({
       description:
-        'Delete only guests older than this duration, e.g. 2h. Guests not created by homelab are skipped, because their age is unknown.',
+        'Delete only guests older than this duration, e.g. 2h. --older-than skips guests not created by homelab, because their age is unknown.',
     }),
     force: Flags.boolean({description: 'Stop running guests before deleting them.'}),
     purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),

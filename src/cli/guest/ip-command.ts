@@ -13,10 +13,11 @@ export abstract class GuestIpCommand extends BaseCommand {
   static override flags = {
     ...addressFilterFlags,
     family: Flags.option({options: ['4', '6'] as const})({
-      description: 'Print only IPv4 or only IPv6 addresses. By default, IPv4 is preferred.',
+      description:
+        "Print only IPv4 or only IPv6 addresses. By default, a guest's IPv4 address is preferred over its IPv6 address.",
       helpGroup: 'ADDRESS',
     }),
-    all: Flags.boolean({description: 'Print all matching addresses, one per line.'}),
+    all: Flags.boolean({description: 'Print all matching IP addresses of the guest, one per line.'}),
     'link-local': Flags.boolean({
       description: 'Include link-local addresses (fe80::/10 and 169.254.0.0/16).',
       helpGroup: 'ADDRESS',

@@ -24,7 +24,8 @@ export const powerFlags = {
   order: Flags.boolean({
     allowNo: true,
     default: true,
-    description: "Follow the guests' configured startup order. Use --no-order to ignore the order and its delays.",
+    description:
+      "Follow the guests' configured startup order. Use --no-order to ignore the startup order of the guests and its delays.",
   }),
 }
 
@@ -35,7 +36,7 @@ export const shutdownFlags = {
   grace: durationFlag({
     description: "Time to wait for each guest to shut down. Default: the guest's configured shutdown timeout, or 60s.",
   }),
-  force: Flags.boolean({description: 'Force-stop guests that do not shut down within the grace period.'}),
+  force: Flags.boolean({description: 'Force-stop guests that do not shut down within the time set by --grace.'}),
 }
 
 interface PowerFlags extends GuestActionFlags, WaitForFlagValues {

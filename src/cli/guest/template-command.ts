@@ -7,7 +7,7 @@ import {TemplateService, type TemplatePreview} from '../../services/template/con
 /** Converts guests to templates. Always asks for confirmation, because this cannot be undone. */
 export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActionFlags, GuestChange, TemplatePreview> {
   static override description =
-    'A template can be cloned but not started. You cannot convert a template back, or convert a guest that has snapshots.'
+    'A template can be cloned but not started. You cannot convert a template back to a guest, or convert a guest that has snapshots to a template.'
 
   static override flags = {...guestActionFlags, ...nativeFlag}
 

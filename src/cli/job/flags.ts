@@ -22,7 +22,10 @@ const nameList = Flags.custom<string[]>({
 export const jobFlags = {
   all: Flags.boolean({description: 'Back up all guests, including guests created later.', helpGroup: 'Selection'}),
   pool: textFlag('Back up all guests in this resource pool.', 'POOL', 'Selection'),
-  exclude: nameList({description: 'Exclude these guests when you use --all or --pool.', helpGroup: 'Selection'}),
+  exclude: nameList({
+    description: 'Exclude these guests from the backup job when you use --all or --pool.',
+    helpGroup: 'Selection',
+  }),
   node: textFlag('Back up only the guests on this node.', 'NODE'),
   mode: Flags.string({
     description:
@@ -30,59 +33,59 @@ export const jobFlags = {
     options: [...BACKUP_MODES],
   }),
   compress: Flags.string({
-    description: 'Compression algorithm. Proxmox Backup Server ignores this setting.',
+    description: 'Compression algorithm for backups. Proxmox Backup Server ignores the compression setting.',
     options: ['zstd', 'gzip', 'lzo', 'none'],
   }),
   ...keepFlags,
   notes: textFlag(
-    'Notes to save with each backup. You can use the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
+    'Notes to save with each backup. Backup notes can contain the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
     'TEMPLATE',
   ),
   protected: Flags.boolean({allowNo: true, description: 'Protect the backups from pruning and deletion.'}),
   fleecing: textFlag(
-    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Requires Proxmox VE 8.2 or later.',
+    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Backup fleecing requires Proxmox VE 8.2 or later.',
     'STORAGE',
   ),
   bandwidth: bandwidthFlag({
-    description: 'Limit the bandwidth per second, e.g. 50MiB. A number without a unit means KiB.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second.',
   }),
   'repeat-missed': Flags.boolean({
     allowNo: true,
-    description: 'If a scheduled run is missed, run the job as soon as possible.',
+    description: 'If a scheduled backup is missed, run the backup job as soon as possible.',
   }),
-  comment: textFlag('Description of the job.', 'TEXT'),
+  comment: textFlag('Description of the backup job.', 'TEXT'),
   mailto: nameList({
     description:
-      'Email addresses to notify. Applies to Proxmox VE 7.4, and to later versions with --notification-mode legacy-sendmail.',
+      'Email addresses to notify about the backup job. --mailto applies to Proxmox VE 7.4, and to later versions with --notification-mode legacy-sendmail.',
     helpGroup: 'Notification',
     helpValue: 'ADDRESS,…',
   }),
   'mail-notification': Flags.string({
-    description: 'Choose whether to send an email after every run or only after a failure.',
+    description: 'Choose whether to send an email after every run of the backup job or only after a failure.',
     helpGroup: 'Notification',
     options: [...MAIL_OCCASIONS],
   }),
   'notification-mode': Flags.string({
     description:
-      'Choose between direct email and the Proxmox VE notification system. Requires Proxmox VE 8.2 or later.',
+      'Choose whether the backup job reports by direct email or through the Proxmox VE notification system. --notification-mode requires Proxmox VE 8.2 or later.',
     helpGroup: 'Notification',
     options: [...NOTIFICATION_MODES],
   }),
 }
 
 export const scheduleFlag = {
-  description: `Schedule in the nodes' local time, e.g. "02:00", "sat 03:00", "mon..fri 22:30" or "*/6:00".`,
+  description: `Backup schedule in the nodes' local time, e.g. "02:00", "sat 03:00", "mon..fri 22:30" or "*/6:00".`,
   helpValue: 'SCHEDULE',
 }
 
 export const jobGuestFlags = {
-  add: nameList({description: 'Add these guests to the job.', helpGroup: 'Selection'}),
-  remove: nameList({description: 'Remove these guests from the job.', helpGroup: 'Selection'}),
+  add: nameList({description: 'Add these guests to the backup job.', helpGroup: 'Selection'}),
+  remove: nameList({description: 'Remove these guests from the backup job.', helpGroup: 'Selection'}),
 }
 
 export const unsetFlag = choicesFlag<Unsettable>({
   choices: Object.keys(UNSETTABLE) as Unsettable[],
-  description: 'Remove these settings from the job.',
+  description: 'Remove these settings from the backup job.',
 })
 
 type JobFlagValues = FlagValues<typeof jobFlags> & {

@@ -7,7 +7,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 
 export const nodeArgument = {
-  node: Args.string({description: 'Node name. Optional if there is only one node.'}),
+  node: Args.string({description: 'Node name. The node name is optional if there is only one node.'}),
 }
 
 export interface NodeArgument {

@@ -28,7 +28,7 @@ export const consoleFlags = {
     default: async () => 0x1d,
     defaultHelp: async () => 'ctrl-]',
     description:
-      'Key that disconnects from the console: ctrl- followed by a letter or one of ] [ \\ ^ _. Use "none" to disable the key.',
+      'Key that disconnects from the console: ctrl- followed by a letter or one of ] [ \\ ^ _. Use "none" to disable the key that disconnects from the console.',
     env: 'HOMELAB_ESCAPE',
   }),
   stdin: Flags.boolean({

@@ -14,7 +14,8 @@ export const execFlags = {
   }),
   stdin: Flags.boolean({
     allowNo: true,
-    description: 'Pass stdin to the command. On by default when stdin is not a terminal.',
+    description:
+      'Pass stdin to the command in the guest. By default, stdin is passed to the guest when it is not a terminal.',
   }),
 }
 

@@ -8,7 +8,9 @@ import {localSink, localSource, type LocalSink, type LocalSource} from '../proce
 import {GuestService} from '../../services/lookup/guests.js'
 
 export const fileFlags = {
-  timeout: durationFlag({description: 'Maximum time to wait. On timeout, the exit code is 124. Default: 30m.'}),
+  timeout: durationFlag({
+    description: 'Maximum time to wait for the operation to finish. On timeout, the exit code is 124. Default: 30m.',
+  }),
 }
 
 export interface FileFlags {

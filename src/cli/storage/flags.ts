@@ -12,7 +12,7 @@ const openFlag = (description: string) => Flags.boolean({description, allowNo: t
 
 export const bwlimitFlag = {
   bwlimit: textFlag(
-    'Bandwidth limits in KiB/s, as OPERATION=LIMIT pairs. The operations are clone, migration, move, restore and default.',
+    'Bandwidth limits in KiB/s, as OPERATION=LIMIT pairs. Bandwidth limits can be set for the operations clone, migration, move, restore and default.',
     'restore=102400,…',
   ),
 }
@@ -40,7 +40,7 @@ export function addFlags(type: StorageTypeName) {
 
 export const sharedFlag = {
   shared: flag(
-    'Mark the storage as shared. All nodes must already see the same data, because Proxmox VE does not sync it.',
+    'Mark the storage as shared. On a shared storage, all nodes must already see the same data, because Proxmox VE does not sync it.',
   ),
 }
 
@@ -48,7 +48,7 @@ export const sharedFlag = {
 export const directoryFlags = {
   path: Flags.string({description: 'Path of the directory.', helpValue: 'PATH', required: true}),
   'is-mountpoint': textFlag(
-    'Treat the storage as offline unless a file system is mounted at its path. Pass yes, no, or the path of another mount point.',
+    'Treat the storage as offline unless a file system is mounted at its path. --is-mountpoint accepts yes, no, or the path of the mount point that the storage needs.',
     'yes|no|PATH',
   ),
 }
@@ -56,10 +56,10 @@ export const directoryFlags = {
 /** Flags for storages that are mounted as a directory. */
 export const folderFlags = {
   'create-base-path': openFlag(
-    'Create the directory if it does not exist. On by default. The flag requires Proxmox VE 8 or later.',
+    'Create the storage directory if it does not exist (default). --create-base-path requires Proxmox VE 8 or later.',
   ),
   'create-subdirs': openFlag(
-    'Create a subdirectory for each content type. On by default. The flag requires Proxmox VE 8 or later.',
+    'Create a subdirectory in the storage for each content type, such as ISO images and backups. On by default. The flag requires Proxmox VE 8 or later.',
   ),
 }
 
@@ -85,7 +85,9 @@ export const formatFlag = {
 }
 
 export const chainFlag = {
-  'snapshot-as-volume-chain': openFlag('Store snapshots as a chain of volumes. Requires Proxmox VE 9 or later.'),
+  'snapshot-as-volume-chain': openFlag(
+    'Store snapshots as a chain of volumes. Volume chain snapshots require Proxmox VE 9 or later.',
+  ),
 }
 
 /** Flags for storages that can hold backups. */
@@ -97,7 +99,7 @@ export const backupFlags = {
 export const passwordFlags = {
   'password-stdin': Flags.boolean({description: 'Read the password from stdin.', exclusive: ['password-file']}),
   'password-file': textFlag(
-    'Read the password from the first line of this file. The file must have mode 0600.',
+    'Read the password from the first line of this file. The password file must have mode 0600.',
     'FILE',
   ),
 }

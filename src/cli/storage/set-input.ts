@@ -17,7 +17,7 @@ export const setFlags = {
   'all-nodes': Flags.boolean({description: 'Make the storage available on all nodes.', exclusive: ['nodes']}),
   shared: Flags.boolean({...sharedFlag, allowNo: true}),
   ...bwlimitFlag,
-  delete: Flags.string({description: 'Reset this option to its default.', helpValue: 'KEY', multiple: true}),
+  delete: Flags.string({description: 'Reset this storage option to its default.', helpValue: 'KEY', multiple: true}),
   ...passwordFlags,
   ...keyringFlag,
 }

@@ -16,7 +16,7 @@ export const apiFlags = {
   data: Flags.string({
     char: 'd',
     description:
-      'Add a request parameter. Repeat a key to send a list. Use key=@FILE to read the value from a file, or key=@- for stdin.',
+      'Add a parameter to the API request. To send a list as an API parameter, repeat its key. Use key=@FILE to read a parameter value from a file, or key=@- for stdin.',
     helpValue: 'key=value',
     multiple: true,
     multipleNonGreedy: true,

@@ -20,7 +20,7 @@ export const imageFileFlags = {
     allowNo: true,
     default: false,
     description:
-      'Keep the downloaded image after the build. An image that was already on the storage is never deleted.',
+      'Keep the downloaded cloud image after building the template. A template build never deletes a cloud image that was already on the storage.',
   }),
 }
 
@@ -41,7 +41,7 @@ export const templateBuildFlags = {
   nodes: nodesFlag({
     aliases: ['node'],
     description:
-      'Nodes that need the template. Nodes with shared storage share one template. Default: the node with the most free memory.',
+      'Nodes on which the template must be available. Nodes with shared storage share one template. Default: the node with the most free memory.',
   }),
   storage: text(
     "Storage for the template's disk. Default: the storage in your config file, or the only storage that can hold disks.",
@@ -62,7 +62,7 @@ export const templateBuildFlags = {
     allowNo: true,
     default: true,
     description:
-      'Enable the QEMU guest agent. If the image does not include the agent, you must install it yourself, e.g. with cloud-init.',
+      'Enable the QEMU guest agent. If the cloud image does not include the QEMU guest agent, you must install it yourself, e.g. with cloud-init.',
   }),
 }
 

@@ -14,7 +14,7 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
   static override summary = 'Check whether you have permission to run a command.'
   static override description = [
     'Compares your privileges with the privileges that a command needs, without running that command. Exits with code 10 if a privilege is missing.',
-    'If the command names a guest, your permissions on that guest are checked. If the command names no guest, your permissions on all guests are checked.',
+    'If the command to check names a guest, your permissions on that guest are checked. If the command to check names no guest, your permissions on all guests are checked.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> vm start web',
@@ -24,7 +24,10 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
 
   static override strict = false
   static override args = {
-    command: Args.string({description: 'Command to check. Put the command in quotes if it has flags.', required: true}),
+    command: Args.string({
+      description: 'The homelab command to check privileges for, in quotes if it has flags.',
+      required: true,
+    }),
   }
   static override flags = {
     path: Flags.string({

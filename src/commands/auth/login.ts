@@ -7,9 +7,9 @@ import {textFlag} from '../../cli/flags.js'
 export default class AuthLogin extends LoginCommand {
   static override args = {url: Args.string({description: 'URL of a node, e.g. https://pve1.lan:8006', required: true})}
   static override description = [
-    'Shows the server certificate and asks whether to trust it. The command then verifies your credentials and saves the connection as a context.',
+    'Shows the server certificate and asks whether to trust it. The login verifies your credentials and saves the cluster connection under a name, called a context.',
     'If you log in with a password, you can create an API token and store the token instead of the password. The new token has all the permissions of its user, unless you restrict the token with --role.',
-    'Secrets are stored in a separate file that only you can read (mode 0600). Secrets are never printed.',
+    'Secrets are stored in a separate file that only you can read (mode 0600). Passwords and token secrets are never printed.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> https://pve1.lan:8006',
@@ -32,7 +32,9 @@ export default class AuthLogin extends LoginCommand {
     }),
     'token-name': textFlag('Name of the new API token. Default: homelab.', 'NAME', 'Token'),
     role: textFlag('Restrict the new API token to this role, granted on the whole cluster (path /).', 'ROLE', 'Token'),
-    use: Flags.boolean({description: 'Switch to the new context, even if a current context is already set.'}),
+    use: Flags.boolean({
+      description: 'Make the new cluster connection the current context, even if another context is current.',
+    }),
   }
   static override summary = 'Log in to a cluster.'
 

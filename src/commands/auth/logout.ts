@@ -6,7 +6,7 @@ import {confirmFlags} from '../../cli/flags.js'
 export default class AuthLogout extends ConfigurationCommand {
   static override args = {context: Args.string({description: 'Context name. Default: the current context.'})}
   static override description =
-    'Removes the stored credentials from a context. The context is kept, so you can log in again later.'
+    'Removes the stored credentials from a context. Logging out keeps the context (saved cluster connection), so you can log in again later.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> lab --revoke']
   static override flags = {
     ...confirmFlags,

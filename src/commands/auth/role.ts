@@ -15,8 +15,8 @@ interface SmallestRole {
 export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   static override summary = 'Show the minimal role needed to run a set of commands.'
   static override description = [
-    'Prints the privileges that the given commands need. The output includes the commands that create and grant a matching role. Nothing on the cluster is changed.',
-    'Include the flags that you plan to use, because some flags need extra privileges. For `vm create` and `lxc create`, the result also depends on the guest file (-f), the machine class and your configured defaults.',
+    'Prints the privileges that the given commands need. The output includes the commands that create and grant a role with the required privileges. Nothing on the cluster is changed.',
+    'Write each command with the flags that you plan to use, because some flags need extra privileges. For `vm create` and `lxc create`, the required privileges also depend on the guest file (-f), the machine class and your configured defaults.',
     'Grant the role to a dedicated user or API token. In Proxmox VE, a role granted on a path overrides the roles inherited from parent paths.',
   ].join('\n\n')
   static override examples = [
@@ -29,7 +29,7 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   static override strict = false
   static override args = {
     command: Args.string({
-      description: 'Commands that the role must allow. Put each command in quotes.',
+      description: 'The homelab commands that the role must allow, each in quotes.',
       required: true,
     }),
   }

@@ -20,8 +20,8 @@ type DeployFlags = Interfaces.InferredFlags<typeof AutopilotDeploy.flags>
 export default class AutopilotDeploy extends AutopilotCommand {
   static override summary = 'Deploy the autopilot to a container on the cluster.'
   static override description = [
-    'Creates a Debian container and starts the autopilot and its dashboard there. The container gets homelab, your autopilot config file and its secrets, and an API token with minimal privileges. Run the command again to upgrade homelab, apply config changes or continue an interrupted deployment.',
-    "Deploying requires SSH access to the node; see `homelab proxmox lxc exec --help`. The container's new SSH key is authorized on every host in the autopilot config file. The container cannot see folders on this machine. To back up such a folder, set `host` for its service. To add a disk for backups, use --mount.",
+    'Creates a Debian container and starts the autopilot and its dashboard there. The autopilot container gets the homelab program, your autopilot config file and its secrets, and an API token with minimal privileges. Run `homelab autopilot deploy` again to upgrade homelab in the container, apply config changes or continue an interrupted deployment.',
+    "Deploying the autopilot requires SSH access to the node; see `homelab proxmox lxc exec --help`. The autopilot container's new SSH key is authorized on every host in the autopilot config file. The autopilot container cannot see folders on this machine. To back up a folder outside the autopilot container, set `host` for its service in the autopilot config file. To give the autopilot container a disk for backups, use --mount.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -42,11 +42,13 @@ export default class AutopilotDeploy extends AutopilotCommand {
     ...OF_CONTAINER,
     template: textFlag('Container template. Default: the latest Debian template.', 'TEMPLATE'),
     program: textFlag(
-      'Path to the standalone homelab binary for Linux amd64. Required unless you are running that binary.',
+      'Path to the standalone homelab binary for Linux amd64. --program is required unless you are running the standalone binary for Linux amd64.',
       'FILE',
     ),
-    remove: Flags.boolean({description: 'Delete the container, its API token and its SSH key.'}),
-    'delete-backups': Flags.boolean({description: 'With --remove, delete the container even if it holds backups.'}),
+    remove: Flags.boolean({description: 'Delete the autopilot container, its API token and its SSH key.'}),
+    'delete-backups': Flags.boolean({
+      description: 'With --remove, delete the autopilot container even if it holds backups.',
+    }),
     ...{timeout: waitFlags.timeout, 'poll-interval': waitFlags['poll-interval']},
     ...dryRunFlag,
     ...confirmFlags,

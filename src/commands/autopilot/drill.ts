@@ -11,8 +11,8 @@ import {AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 export default class AutopilotDrill extends AutopilotCommand {
   static override summary = 'Run a disaster recovery drill and print a report.'
   static override description = [
-    'A drill is a list of recovery steps, defined under `drills` in the autopilot config file. Each restore step runs a restore test, which leaves the original service untouched. Each manual step asks you to confirm that you have done it.',
-    'The report is printed as Markdown. To continue an interrupted drill, use `homelab autopilot resume`.',
+    'A drill is a list of recovery steps, defined under `drills` in the autopilot config file. Each restore step of a drill runs a restore test, which leaves the original service untouched. Each manual step of a recovery drill asks you to confirm that you have done it.',
+    'The report of the recovery drill is printed as Markdown. To continue an interrupted drill, use `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
     {
@@ -21,10 +21,12 @@ export default class AutopilotDrill extends AutopilotCommand {
     },
     '<%= config.bin %> <%= command.id %> new-server > report.md',
   ]
-  static override args = {drill: Args.string({description: 'Name of the drill.', ignoreStdin: true, required: true})}
+  static override args = {
+    drill: Args.string({description: 'Name of the disaster recovery drill.', ignoreStdin: true, required: true}),
+  }
   static override flags = {
     ...dryRunFlag,
-    'skip-manual': Flags.boolean({description: 'Skip the manual steps of the drill.'}),
+    'skip-manual': Flags.boolean({description: 'Skip the manual steps of the recovery drill.'}),
     'poll-interval': runFlags['poll-interval'],
   }
 

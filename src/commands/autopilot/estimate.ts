@@ -6,8 +6,8 @@ import {StorageEstimates} from '../../autopilot/estimate/storage.js'
 export default class AutopilotEstimate extends AutopilotCommand {
   static override summary = 'Estimate how much storage the backups need.'
   static override description = [
-    'Compares the storage needed for compressed archives with the storage needed for restic or Proxmox Backup Server. Each estimate shows two sizes: the size today, and the size once the retention policy keeps its maximum number of backups.',
-    "The command reads up to 1 GiB of each service's files to measure compression, duplicate data and the rate of change. No backup is created, and the `pre` and `post` hooks do not run.",
+    'Compares the storage needed for compressed archives with the storage needed for restic or Proxmox Backup Server. Each estimate of backup storage shows two sizes: the size today, and the size once the retention policy keeps its maximum number of backups.',
+    "The command reads up to 1 GiB of each service's files to measure compression, duplicate data and the rate of change. Estimating creates no backup, and the `pre` and `post` hooks do not run.",
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override args = serviceArgs

@@ -14,9 +14,9 @@ import {counted} from '../../domain/text/lines.js'
 export default class AutopilotInit extends InitCommand {
   static override summary = 'Create or update the autopilot config file.'
   static override description = [
-    'In a terminal, a setup wizard asks about backups, alerts, updates and additional backup destinations. The wizard shows the config file before saving it, then offers to start the autopilot.',
-    'By default, the autopilot backs up every VM and container, including guests that you create later. Templates are skipped. To set up the autopilot without Proxmox VE, use --host or --root.',
-    'If the config file already exists, the command adds new services and comments out deleted guests. Your other settings and comments are kept. To start over, for example with a different cluster, use --replace.',
+    'In a terminal, a setup wizard asks about backups, alerts, updates and additional backup destinations. The setup wizard shows the config file before saving it, then offers to start the autopilot.',
+    'By default, the autopilot backs up every VM and container, including guests that you create later. The autopilot does not back up templates. To set up the autopilot without Proxmox VE, use --host or --root.',
+    'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -30,11 +30,11 @@ export default class AutopilotInit extends InitCommand {
   static override flags = {
     ...answerFlags,
     host: textsFlag(
-      'Add the Compose projects and libvirt VMs found on this SSH host. Use localhost for this machine. Can be repeated.',
+      'Add the Compose projects and libvirt VMs found on this SSH host. Pass localhost as the host to scan this machine. Can be repeated.',
       'HOST',
     ),
     replace: Flags.boolean({
-      description: 'Write a new config file for the current context, and keep a copy of the old file.',
+      description: 'Write a new autopilot config file for the current cluster, and keep a copy of the old file.',
     }),
     yes: Flags.boolean({char: 'y', description: 'Accept the defaults without prompting.', env: 'HOMELAB_YES'}),
   }

@@ -24,7 +24,7 @@ export default class AutopilotInstall extends AutopilotCommand {
   ]
   static override flags = {
     ...dryRunFlag,
-    start: Flags.boolean({description: 'Start the systemd service after installing it.'}),
+    start: Flags.boolean({description: 'Start the autopilot systemd service after installing it.'}),
     ...serveFlags,
   }
 

@@ -7,8 +7,8 @@ import {asTime} from '../../cli/output/human.js'
 export default class AutopilotMute extends AutopilotCommand {
   static override summary = 'Mute alerts for a service, node or storage.'
   static override description = [
-    'Alerts stay muted until the service recovers. To mute alerts for a fixed time, use --for.',
-    'Run the command without arguments to list everything that is muted.',
+    'By default, the alerts of a service stay muted until the service recovers. To mute alerts for a fixed time, use --for.',
+    'To list all muted alerts, run `homelab autopilot mute` without arguments.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> db',
@@ -17,7 +17,7 @@ export default class AutopilotMute extends AutopilotCommand {
   ]
   static override args = {
     name: Args.string({
-      description: 'Service, node or storage, named as in its alerts, e.g. db or "node pve2".',
+      description: 'Service, node or storage to mute, named as in its alerts, e.g. db or "node pve2".',
       ignoreStdin: true,
     }),
   }

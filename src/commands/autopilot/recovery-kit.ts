@@ -20,7 +20,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %>',
   ]
   static override flags = {
-    html: Flags.boolean({description: 'Output a printable HTML page with QR codes.'}),
+    html: Flags.boolean({description: 'Output the recovery kit as a printable HTML page with QR codes.'}),
     ...confirmFlags,
   }
 

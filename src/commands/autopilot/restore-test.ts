@@ -6,9 +6,9 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/comma
 export default class AutopilotRestoreTest extends AutopilotCommand {
   static override summary = 'Test that backups can be restored.'
   static override description = [
-    'Restores the latest backups without touching the original services. Without arguments, the command tests the next services in the test rotation.',
-    'A VM or container is restored as a temporary guest with no network. The temporary guest starts only after its isolation is verified. The health checks of the service then run inside the temporary guest, which is deleted afterwards. Temporary guests use the VMIDs in restore_testing.vmid_range.',
-    'Files are restored to a temporary folder and compared with the backup.',
+    'Tests the latest backups by restoring them, without touching the original services. If you name no services, the command tests the backups of the services whose turn is next.',
+    'A restore test restores a VM or container as a temporary guest with no network. A restore test starts its temporary guest only after verifying that the guest is isolated. A restore test runs the health checks of the service inside the temporary guest, then deletes that guest. The temporary guests of restore tests use the VMIDs in the setting restore_testing.vmid_range.',
+    'A restore test of files restores them to a temporary folder and compares them with the backup.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']
   static override args = serviceArgs

@@ -53,7 +53,7 @@ const KINDS: Readonly<
 export default class AutopilotResume extends AutopilotCommand {
   static override summary = 'Resume an interrupted run.'
   static override description =
-    'Continues a backup, restore, update or other run from the point where it stopped. Steps that have finished or are still running are not repeated.'
+    'Continues a backup, restore, update or other run from the point where it stopped. Resuming a run does not repeat steps that have finished or are still running.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> 20260131-033000-k3v9',
@@ -61,7 +61,7 @@ export default class AutopilotResume extends AutopilotCommand {
   static override args = {
     run: Args.string({
       description:
-        'ID of the run to resume. Default: an unfinished restore if there is one, otherwise the latest unfinished run.',
+        'ID of the interrupted backup, restore, update or other run to resume. Default: an unfinished restore if there is one, otherwise the latest unfinished run.',
       ignoreStdin: true,
     }),
   }

@@ -10,7 +10,7 @@ import {confirm} from '../../cli/change.js'
 export default class AutopilotRollback extends AutopilotCommand {
   static override summary = 'Undo the last update of a service.'
   static override description = [
-    'Reverts the service to the snapshot or Docker images saved before the update. The snapshot or images are kept for 24 hours by default (updates.keep_snapshot).',
+    'Reverts the service to the snapshot or Docker images saved before the update. The snapshot or Docker images from before an update are kept for 24 hours by default (updates.keep_snapshot).',
     'A rollback discards all data that the service has written since the update, except data in Docker volumes.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> nextcloud']

@@ -8,15 +8,15 @@ import {runHistory, runSteps, type StepRow} from '../../autopilot/runs/history.j
 export default class AutopilotRuns extends AutopilotCommand {
   static override summary = 'List recent runs or show the details of one run.'
   static override description =
-    'A run is one autopilot operation, such as a backup, restore or update. Pass a run ID to see the result for each service.'
+    'A run is one autopilot operation, such as a backup, restore or update. Pass the ID of an autopilot run to see the result for each service.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> 20260131-033000-k3v9',
   ]
-  static override args = {run: Args.string({description: 'ID of the run to show.', ignoreStdin: true})}
+  static override args = {run: Args.string({description: 'ID of the autopilot run to show.', ignoreStdin: true})}
   static override flags = {
     ...listFlags,
-    limit: countFlag({default: 20, description: 'Maximum number of runs to show.'}),
+    limit: countFlag({default: 20, description: 'Maximum number of autopilot runs to show.'}),
   }
 
   protected override readonly needsGuests = false

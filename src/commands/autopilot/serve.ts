@@ -20,9 +20,9 @@ const RETRY_MS = 30_000
 export default class AutopilotServe extends AutopilotCommand {
   static override summary = 'Run the autopilot daemon and serve the dashboard.'
   static override description = [
-    'Runs backups, restore tests, updates and health checks on the schedules in the autopilot config file. The daemon stays in the foreground until you stop it. To run the daemon as a systemd service, use `homelab autopilot install`.',
+    'Runs backups, restore tests, updates and health checks on the schedules in the autopilot config file. The autopilot daemon stays in the foreground until you stop it. To run the autopilot daemon as a systemd service, use `homelab autopilot install`.',
     'By default, the dashboard is at http://127.0.0.1:8417 and accepts connections only from this machine. In a terminal, the command prints a login link for the dashboard. Without a terminal, the command prints the path of the file that holds the dashboard token.',
-    'The daemon also serves an HTTP API and Prometheus metrics. To access the API or the metrics, send the dashboard token as a bearer token.',
+    'The autopilot daemon also serves an HTTP API and Prometheus metrics. To access the API or the metrics, send the dashboard token as a bearer token.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

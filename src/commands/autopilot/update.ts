@@ -15,7 +15,7 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/comma
 export default class AutopilotUpdate extends AutopilotCommand {
   static override summary = 'Update services, with automatic rollback.'
   static override description = [
-    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Compose project, the old images are kept instead of a snapshot. Services that are already unhealthy are skipped.',
+    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Docker Compose project, an update keeps the old images for rollback instead of taking a snapshot. Services that are already unhealthy are not updated.',
     'If the health checks fail after an update, the service is rolled back (exit code 11). A rollback discards the data written since the snapshot. If a rollback is not possible, the error message explains how to recover (exit code 12).',
   ].join('\n\n')
   static override examples = [
@@ -28,7 +28,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
   static override flags = {
     check: Flags.boolean({
       description:
-        'List available updates without installing them. Fails if a service or package source cannot be checked.',
+        'List available updates without installing them. The update check fails if a service or package source cannot be checked.',
     }),
     ...runFlags,
     parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),

@@ -13,9 +13,9 @@ import {confirm} from '../../cli/change.js'
 export default class AutopilotUpgradeNodes extends AutopilotCommand {
   static override summary = 'Upgrade Proxmox VE nodes one at a time.'
   static override description = [
-    'Guests keep running on the other nodes during the upgrade. The command needs SSH access to each node as root.',
-    'Each node goes through these steps:\n1. Check quorum, guest backups and running tasks.\n2. Migrate the guests to other nodes.\n3. Install all package updates, and reboot if needed.\n4. Wait until the node has rejoined the cluster and its storages are active.\n5. Migrate the guests back.',
-    'The upgrade stops at the first problem. The exit code is 8 if nothing was changed, and 12 otherwise. After you fix the problem, continue with `homelab autopilot resume`.',
+    'While a node is upgraded, its guests keep running on the other nodes. The command needs SSH access to each node as root.',
+    'Each node is upgraded in these steps:\n1. Check quorum, guest backups and running tasks.\n2. Migrate the guests to other nodes.\n3. Install all package updates, and reboot if needed.\n4. Wait until the node has rejoined the cluster and its storages are active.\n5. Migrate the guests back to the upgraded node.',
+    'The node upgrade stops at the first problem. A stopped upgrade exits with code 8 if nothing was changed, and 12 otherwise. After you fix the problem, continue the node upgrade with `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
     {

@@ -7,7 +7,7 @@ export default class Completion extends BaseCommand {
   static override summary = 'Print a shell completion script.'
   static override description = [
     'To set up shell completion automatically, run `homelab completion install`.',
-    'The script completes commands, flags and the names of guests, nodes and storages. Names are fetched from the cluster and cached for a few seconds.',
+    'The shell completion script completes commands, flags and the names of guests, nodes and storages. Names for shell completion are fetched from the cluster and cached for a few seconds.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> bash > /etc/bash_completion.d/homelab',

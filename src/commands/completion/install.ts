@@ -8,7 +8,7 @@ import {dryRunFlag} from '../../cli/flags.js'
 export default class CompletionInstall extends BaseCommand<Installed> {
   static override summary = 'Install shell completion.'
   static override description =
-    'Installs the completion script for your shell. For bash and zsh, the command also adds a line to ~/.bashrc or ~/.zshrc that loads the script.'
+    'Installs the completion script for your shell. For bash and zsh, the command also adds a line to ~/.bashrc or ~/.zshrc that loads the completion script.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> zsh --dry-run',

@@ -3,7 +3,7 @@ import {shownConfiguration, type ShownConfiguration} from '../../cli/context/fie
 
 export default class ConfigShow extends ConfigurationCommand<ShownConfiguration> {
   static override description =
-    'Prints your user config file merged with the project file. Sizes are shown in bytes and paths are absolute. For each secret, the output shows where the secret comes from but never its value.'
+    'Prints your user config file merged with the project file. The printed configuration shows sizes in bytes and absolute paths. For each secret, the output shows where the secret comes from but never its value.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --jq .currentContext',

@@ -7,7 +7,7 @@ export default class ConfigTrust extends ConfigurationCommand {
   static override summary = 'Trust the project file in the current folder.'
   static override description = [
     'A project file is a .homelab.yaml or homelab.yaml in the current folder or a parent folder. Any project file can select one of your contexts, set defaults and define machine classes.',
-    'Contexts, credentials, commands, SSH settings and images in a project file are ignored until you trust the file. You must trust the project file again after each change.',
+    'Contexts, credentials, commands, SSH settings and images in a project file are ignored until you trust the file. Whenever the project file changes, you must run `homelab config trust` again.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -20,7 +20,7 @@ export default class ConfigTrust extends ConfigurationCommand {
   }
   static override flags = {
     ...confirmFlags,
-    revoke: Flags.boolean({description: 'Stop trusting the file.'}),
+    revoke: Flags.boolean({description: 'Stop trusting the project file or autopilot config file.'}),
   }
 
   override async run() {

@@ -2,7 +2,7 @@ import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 
 export default class ConfigValidate extends ConfigurationCommand<{valid: true; files: readonly string[]}> {
   static override description =
-    'Reports each error with its file, line, column and a suggested fix. Exits with code 78 if a config file is invalid.'
+    'Reports each configuration error with its file, line, column and a suggested fix. Exits with code 78 if a config file is invalid.'
   static override examples = ['<%= config.bin %> <%= command.id %>']
   static override summary = 'Validate the config files.'
 

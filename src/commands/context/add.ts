@@ -8,13 +8,13 @@ import {textFlag} from '../../cli/flags.js'
 export default class ContextAdd extends ConfigurationCommand<ContextRow> {
   static override args = {name: Args.string({description: 'Context name.', required: true})}
   static override description =
-    'A context stores the address and credentials of a cluster. This command saves a context without contacting the cluster. To verify the credentials at the same time, use `homelab auth login` instead.'
+    'A context stores the address and credentials of a cluster. This command saves a context (cluster connection) without contacting the cluster. To verify the credentials while saving a cluster connection, use `homelab auth login` instead.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> lab --endpoint https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-command "pass show pve/homelab"',
   ]
   static override flags = {
     endpoint: Flags.string({
-      description: 'URL of a node. Repeat the flag to add fallback nodes, which are tried in order.',
+      description: 'URL of a node. Repeat --endpoint to add fallback nodes, which are tried in order.',
       helpValue: 'URL',
       multiple: true,
       multipleNonGreedy: true,
@@ -27,7 +27,9 @@ export default class ContextAdd extends ConfigurationCommand<ContextRow> {
     }),
     'ca-file': textFlag('Verify the server with this CA certificate (PEM).', 'FILE'),
     ...loginFlags,
-    use: Flags.boolean({description: 'Switch to the new context, even if a current context is already set.'}),
+    use: Flags.boolean({
+      description: 'Make the new cluster connection the current context, even if another context is current.',
+    }),
     replace: Flags.boolean({
       description: 'Overwrite an existing context with the same name, keeping its default settings.',
     }),

@@ -7,7 +7,7 @@ export default class ContextRemove extends ConfigurationCommand<{name: string; r
   static override hiddenAliases = ['context:rm']
   static override args = {name: Args.string({description: 'Context name.', required: true})}
   static override description =
-    'Removes the context and its stored secret from your configuration. Nothing on the cluster is changed.'
+    'Removes the context (saved cluster connection) and its stored secret from your configuration. Nothing on the cluster is changed.'
   static override examples = ['<%= config.bin %> <%= command.id %> lab --yes']
   static override flags = confirmFlags
   static override summary = 'Remove a context.'

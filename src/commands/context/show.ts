@@ -7,7 +7,7 @@ export default class ContextShow extends ConfigurationCommand<ContextRow> {
   static override args = {name: Args.string({description: 'Context name. Default: the current context.'})}
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> lab --json']
   static override summary = 'Show the settings of a context.'
-  static override description = 'Secrets are never shown.'
+  static override description = 'Passwords and token secrets are never shown.'
 
   override async run(): Promise<ContextRow> {
     const {args} = await this.parse(ContextShow)

@@ -10,7 +10,8 @@ interface GlobalFlag {
 }
 
 export default class HelpFlags extends ListCommand<GlobalFlag> {
-  static override description = 'Global flags work with every command. A flag overrides its environment variable.'
+  static override description =
+    'Global flags work with every command. A flag overrides the environment variable for the same setting.'
   static override examples = ['<%= config.bin %> help flags']
   static override summary = 'List the global flags.'
 

@@ -11,9 +11,9 @@ export default class Rebalance extends BaseCommand {
   static override description = [
     `The command plans the migrations, shows each node's memory usage before and after, and asks for confirmation. Running VMs are live-migrated, and running containers restart on their new node.
 
-Each guest moves at most once, and only to a node with the storage, bridges, devices and memory that it needs. The plan follows your HA rules. Guests that an HA rule keeps together are not moved.`,
-    "Imbalance is measured as the standard deviation of memory usage across nodes. A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. A migration is skipped if it reduces the imbalance by less than one percentage point.",
-    "Each migration is checked again just before it starts. If a migration fails, no further migrations start. The exit code is then 9 if some guests have already moved, or 12 if a guest's state is unknown.",
+Rebalancing moves each guest at most once, and only to a node with the storage, bridges, devices and memory that it needs. Rebalancing follows your HA rules. Rebalancing does not move guests that an HA rule keeps together.`,
+    "The imbalance of the cluster is measured as the standard deviation of memory usage across nodes. A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. A migration is skipped if it reduces the memory imbalance between nodes by less than one percentage point.",
+    "Just before each migration starts, the command checks that it is still possible. If a migration fails, no further migrations start. After a failed migration, the exit code is 9 if some guests have already moved, or 12 if a guest's state is unknown.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --dry-run',

@@ -7,13 +7,13 @@ import {commandInstance} from '../../simulator/instance/instance.js'
 export default class SimulatorAdvance extends SimulatorCommand<SimulatorRow> {
   static override args = {
     duration: Args.string({
-      description: 'How far to advance the clock, e.g. 90s, 5m or 2h.',
+      description: 'How far to advance the simulator clock, e.g. 90s, 5m or 2h.',
       ignoreStdin: true,
       required: true,
     }),
   }
   static override description =
-    'Everything scheduled in the skipped time happens at once: tasks finish, login tickets expire and nodes time out. If the simulator was started with --speed stepped, its clock moves only when you run this command.'
+    'When you advance the simulator clock, everything scheduled in the skipped time happens at once: tasks finish, login tickets expire and nodes time out. If the simulator was started with --speed stepped, its clock moves only when you run this command.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> 5m',
     '<%= config.bin %> <%= command.id %> 2h --name test',

@@ -6,7 +6,7 @@ import {instanceTokenSecret, resetInstance} from '../../simulator/instance/insta
 
 export default class SimulatorReset extends SimulatorCommand<SimulatorRow> {
   static override description =
-    'Discards all changes to the simulated cluster and reloads its fixture. The simulator keeps running with the same address and certificate.'
+    'Discards all changes to the simulated cluster and reloads its fixture (the predefined cluster). After a reset, the simulator keeps running with the same address and certificate.'
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --fixture recorded',

@@ -8,8 +8,8 @@ import type {InstanceRecord} from '../../simulator/instance/instance-files.js'
 
 export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
   static override description = [
-    'The simulator runs in the background and listens only on loopback addresses. The command adds a context named after the simulator. If you have no current context, the new context becomes the current one.',
-    'A stopped simulator resumes with its previous state. To start with a fresh cluster, use --fixture. A simulator that crashed always resumes with its previous state.',
+    "The simulator runs in the background and listens only on loopback addresses. Starting the simulator adds a context (saved cluster connection) with the name of the simulator. If you have no current context, the simulator's context becomes the current one.",
+    'A stopped simulator resumes with its previous state. To start the simulator with a fresh cluster, use --fixture. A simulator that crashed always resumes with its previous state.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -18,7 +18,8 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
   static override flags = {
     ...simulatorFlags,
     port: countFlag({
-      description: 'Port of the first node. Use 0 to reuse the previous port or pick a free port.',
+      description:
+        'API port of the first simulated node. With port 0, the simulator reuses its previous port or picks a free port.',
       max: 65_535,
       min: 0,
     }),
@@ -32,16 +33,16 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
     }),
     speed: speedFlag({
       description:
-        'Speed of the simulator clock: a multiple of real time, instant, or stepped. A stepped clock moves only with `simulator advance`. Default: 1.',
+        'Speed of the simulator clock: a multiple of real time, instant, or stepped. With --speed stepped, the simulator clock moves only when you run `simulator advance`. Default: 1.',
     }),
     offline: Flags.string({
-      description: 'Start with this node offline. Can be repeated.',
+      description: 'Start the simulator with this node offline. Can be repeated.',
       helpValue: 'NODE',
       multiple: true,
       multipleNonGreedy: true,
     }),
-    foreground: Flags.boolean({description: 'Run in the foreground until you press Ctrl-C.'}),
-    'no-context': Flags.boolean({description: 'Do not add a context for the simulator.'}),
+    foreground: Flags.boolean({description: 'Run the simulator in the foreground until you press Ctrl-C.'}),
+    'no-context': Flags.boolean({description: 'Do not add a context (saved cluster connection) for the simulator.'}),
   }
   static override summary = 'Start a simulated Proxmox VE cluster.'
 

@@ -18,7 +18,11 @@ const count = z.int().check(z.minimum(1))
 /** A host or user for OpenSSH; one that begins with a dash would be an option. */
 const sshName = z.string().check(z.regex(/^[^\s-][^\s]*$/, {message: 'sshName'}))
 const ssh = {
-  user: optional(sshName, 'User for SSH connections to the nodes. Users other than root need sudo.', 'root'),
+  user: optional(
+    sshName,
+    'User for SSH connections to the nodes. SSH users other than root need sudo on the nodes.',
+    'root',
+  ),
   port: optional(
     z.int().check(z.minimum(1), z.maximum(65_535)),
     'SSH port of the nodes. Default: the port in your OpenSSH configuration.',
@@ -37,11 +41,11 @@ const creation = {
   ),
   memory: optional(
     z.union([count, size]),
-    'Memory of a new guest. A number without a unit means MiB. Default: the value of the cloned template, otherwise 2GiB for a Linux VM and 512MiB for a container.',
+    'Memory of a new guest. A memory size without a unit means MiB. Default: the value of the cloned template, otherwise 2GiB for a Linux VM and 512MiB for a container.',
   ),
   diskSize: optional(
     z.union([count, size]),
-    'Size of the boot disk of a new guest. A number without a unit means GiB. Default: the size of the cloned template or the image, otherwise 32GiB for a Linux VM and 8GiB for a container.',
+    'Size of the boot disk of a new guest. A disk size without a unit means GiB. Default: the size of the cloned template or the image, otherwise 32GiB for a Linux VM and 8GiB for a container.',
   ),
   bridge: optional(text, 'Network bridge of a new guest. Default: the bridge of the template, or `vmbr0`.'),
   storage: optional(
@@ -62,7 +66,7 @@ const nodes = z.record(z.string(), defaults)
 const placement = {
   memoryCeiling: optional(
     z.int().check(z.minimum(1), z.maximum(1000)),
-    'Maximum percentage of the memory of a node that homelab assigns to guests. Values above 100 allow overcommitting.',
+    'Maximum percentage of the memory of a node that homelab assigns to guests. A `memoryCeiling` above 100 allows overcommitting the memory of a node.',
     90,
   ),
 }
@@ -71,7 +75,7 @@ const token = z.strictObject({
   id: described(text, 'ID of the API token, in the form `user@realm!name`.'),
   secret: optional(
     text,
-    'Secret of the API token in plain text. Set exactly one of `secret`, `secretFile`, `secretEnv` and `secretCommand`.',
+    'Secret of the API token in plain text. For an API token, set exactly one of `secret`, `secretFile`, `secretEnv` and `secretCommand`.',
   ),
   secretFile: optional(text, 'File that contains the token secret.'),
   secretEnv: optional(text, 'Environment variable that contains the token secret.'),
@@ -81,7 +85,7 @@ const token = z.strictObject({
 const context = z.strictObject({
   endpoints: described(
     words,
-    'API URLs of the cluster nodes, such as `https://pve1.lan:8006`. homelab tries the URLs in order.',
+    'API URLs of the cluster nodes, such as `https://pve1.lan:8006`. homelab tries the API URLs of the nodes in the listed order.',
   ),
   fingerprint: optional(
     text,
@@ -89,9 +93,9 @@ const context = z.strictObject({
   ),
   caFile: optional(
     text,
-    'PEM file with the certificate authority of the cluster. Cannot be combined with `fingerprint`.',
+    'PEM file with the certificate authority of the cluster. A context cannot have both `caFile` and `fingerprint`.',
   ),
-  token: optional(token, 'API token to log in with. Cannot be combined with `user`.'),
+  token: optional(token, 'API token to log in with. A context cannot have both `token` and `user`.'),
   user: optional(
     text,
     'User to log in with, including the realm, such as `root@pam`. homelab prompts for the password unless you set one of the password keys.',
@@ -100,7 +104,10 @@ const context = z.strictObject({
   passwordFile: optional(text, 'File that contains the password of `user`.'),
   passwordEnv: optional(text, 'Environment variable that contains the password of `user`.'),
   passwordCommand: optional(words, 'Command that prints the password of `user`.'),
-  defaults: optional(defaults, 'Default settings for new guests in this cluster. Overrides the top-level `defaults`.'),
+  defaults: optional(
+    defaults,
+    'Default settings for new guests in this cluster. The `defaults` of a context override the top-level `defaults`.',
+  ),
   nodes: optional(nodes, 'Default settings for new guests on individual nodes of this cluster, by node name.'),
   placement: optional(z.strictObject(placement), 'Limits that apply when homelab chooses a node for a guest.'),
   ssh: optional(z.strictObject(ssh), 'SSH settings for the commands that connect to a node.'),
@@ -111,12 +118,12 @@ const image = {
   url: described(text, 'Download URL of a `.qcow2`, `.img`, `.raw` or `.vmdk` disk image.'),
   checksumUrl: optional(
     text,
-    'URL of a checksum file that lists the image. Set exactly one of `checksumUrl` and `checksum`.',
+    'URL of a checksum file that lists the image. For a cloud image, set exactly one of `checksumUrl` and `checksum`.',
   ),
   checksum: optional(text, 'Checksum of the image, in the form `sha256:DIGEST`.'),
   title: optional(text, 'Display name of the image. Default: the name of the image.'),
   user: optional(text, 'Name of the default user that cloud-init creates in the image.'),
-  osType: optional(z.enum(OS_TYPES), 'Proxmox guest OS type. `l26` means Linux.', 'l26'),
+  osType: optional(z.enum(OS_TYPES), 'Proxmox guest OS type. The OS type `l26` means Linux.', 'l26'),
   cpu: optional(text, 'CPU type of the template, for images that do not run on the default CPU type.'),
   firmware: optional(
     z.enum(['bios', 'uefi']),
@@ -142,14 +149,17 @@ export const configurationSchema = z.strictObject({
     'Name of the context that commands use unless you pass `--context`. Default: the only context, if there is exactly one.',
   ),
   defaults: optional(defaults, 'Default settings for new guests in all contexts.'),
-  nodes: optional(nodes, 'Default settings for new guests on individual nodes, by node name. Overrides `defaults`.'),
+  nodes: optional(
+    nodes,
+    'Default settings for new guests on individual nodes, by node name. The per-node settings in `nodes` override `defaults`.',
+  ),
   contexts: optional(
     z.record(z.string(), context),
-    'Clusters and their logins, by context name. `homelab auth login` adds a context.',
+    'Clusters and their logins, by context name. `homelab auth login` adds a context (saved cluster connection) to the config file.',
   ),
   machineClasses: optional(
     z.record(z.string(), machineClass),
-    'Presets for new guests, by class name. Select a preset with `--class`. A class overrides `defaults` and `nodes`.',
+    'Presets for new guests, by class name. Select a preset for a new guest with `--class`. A machine class overrides the guest settings in `defaults` and `nodes`.',
   ),
   images: optional(
     z.record(z.string(), z.strictObject(image)),

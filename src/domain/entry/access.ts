@@ -21,10 +21,10 @@ export const USER: EntryKind = {
     groups: {
       api: 'groups',
       type: 'list',
-      flag: 'Comma-separated groups that the user belongs to. Replaces the current list.',
+      flag: 'Comma-separated groups that the user belongs to. The list replaces the current groups of the user.',
     },
     enabled: {...enabled, flag: 'Allow the user to log in.'},
-    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of that day.'},
+    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of the expiration date.'},
     password: {api: 'password', type: 'secret', flag: 'the password', isFixed: true},
     comment,
   },
@@ -52,7 +52,7 @@ export const ROLE: EntryKind = {
     privileges: {
       api: 'privs',
       type: 'list',
-      flag: 'Comma-separated privileges, e.g. VM.Audit,VM.PowerMgmt. Replaces the current list.',
+      flag: 'Comma-separated privileges, e.g. VM.Audit,VM.PowerMgmt. The list replaces the current privileges of the role.',
     },
     isBuiltIn: {api: 'special', type: 'flag'},
   },
@@ -89,9 +89,9 @@ export const TOKEN: EntryKind = {
     privilegeSeparation: {
       api: 'privsep',
       type: 'flag',
-      flag: 'Limit the token to the permissions granted to the token itself. Enabled by default. When disabled, the token has all the permissions of its user.',
+      flag: 'Limit the token to the permissions granted to the token itself. Enabled by default. Without privilege separation, an API token has all the permissions of its user.',
     },
-    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of that day.'},
+    expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of the expiration date.'},
     comment,
   },
   reveals: 'value',
@@ -107,7 +107,13 @@ export const REALM: EntryKind = {
   example: 'ldap.example',
   sample: '--type ldap --server ldap.example.org --base-dn dc=example,dc=org --user-attribute uid',
   fields: {
-    type: {api: 'type', flag: 'Realm type.', isFixed: true, isRequired: true, choices: ['ad', 'ldap', 'openid']},
+    type: {
+      api: 'type',
+      flag: 'Type of the authentication realm.',
+      isFixed: true,
+      isRequired: true,
+      choices: ['ad', 'ldap', 'openid'],
+    },
     comment,
     default: {api: 'default', type: 'flag', flag: 'Make this realm the default on the login page.'},
     server: {api: 'server1', flag: 'Host name or IP address of the LDAP server.', isMinor: true},

@@ -31,7 +31,7 @@ export const METRIC_SERVER: EntryKind = {
 export const REPLICATION: EntryKind = {
   noun: 'replication job',
   about: 'A replication job copies the disks of a guest to another node on a schedule.',
-  idDescription: 'Job ID as VMID-NUMBER, e.g. 100-0.',
+  idDescription: 'ID of the replication job as VMID-NUMBER, e.g. 100-0.',
   topic: 'replication',
   path: '/cluster/replication',
   id: 'id',
@@ -57,7 +57,7 @@ export const PCI_MAPPING: EntryKind = {
   ...mapping,
   noun: 'PCI mapping',
   about:
-    'A PCI mapping gives a PCI device one name across the cluster. Pass --map once for each node that has the device.',
+    'A PCI mapping gives a PCI device one name across the cluster. Pass --map once for each node that has the mapped device.',
   topic: 'mapping pci',
   path: '/cluster/mapping/pci',
   example: 'gpu',
@@ -73,13 +73,13 @@ export const PCI_MAPPING: EntryKind = {
     mediated: {
       api: 'mdev',
       type: 'flag',
-      flag: 'Allow the device to be split into mediated devices, such as vGPUs.',
+      flag: 'Allow the PCI device to be split into mediated devices, such as vGPUs.',
       isMinor: true,
     },
     liveMigration: {
       api: 'live-migration-capable',
       type: 'flag',
-      flag: 'Mark the device as capable of live migration.',
+      flag: 'Mark the PCI device as capable of live migration.',
       isMinor: true,
     },
     comment: description,
@@ -90,7 +90,7 @@ export const USB_MAPPING: EntryKind = {
   ...mapping,
   noun: 'USB mapping',
   about:
-    'A USB mapping gives a USB device one name across the cluster. Pass --map once for each node that has the device.',
+    'A USB mapping gives a USB device one name across the cluster. Pass --map once for each node that has the mapped device.',
   topic: 'mapping usb',
   path: '/cluster/mapping/usb',
   example: 'zigbee',
@@ -111,7 +111,7 @@ export const DIRECTORY_MAPPING: EntryKind = {
   ...mapping,
   noun: 'directory mapping',
   about:
-    'A directory mapping names a directory on the nodes that can be shared with VMs. Pass --map once for each node that has the directory.',
+    'A directory mapping names a directory on the nodes that can be shared with VMs. Pass --map once for each node that has the mapped directory.',
   topic: 'mapping dir',
   path: '/cluster/mapping/dir',
   since: '8.4',
@@ -225,7 +225,7 @@ export const NOTIFICATION_MATCHER: EntryKind = {
     inverted: {
       api: 'invert-match',
       type: 'flag',
-      flag: 'Invert the matcher, so that it routes only notifications that fail its conditions.',
+      flag: 'Invert the notification matcher, so that it routes only notifications that fail its conditions.',
       isMinor: true,
     },
     enabled: {api: 'disable', type: 'inverse', flag: 'Enable the notification matcher.'},

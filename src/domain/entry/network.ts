@@ -20,7 +20,7 @@ export const INTERFACE: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Interface type.',
+      flag: 'Type of the network interface.',
       choices: ['bridge', 'bond', 'vlan', 'eth', 'alias', 'OVSBridge', 'OVSBond', 'OVSPort', 'OVSIntPort'],
       isRepeated: true,
       isFixed: true,
@@ -65,7 +65,7 @@ export const ZONE: EntryKind = {
   fields: {
     type: {
       api: 'type',
-      flag: 'Zone type.',
+      flag: 'Type of the SDN zone.',
       choices: ['simple', 'vlan', 'qinq', 'vxlan', 'evpn'],
       isFixed: true,
       isRequired: true,
@@ -75,7 +75,7 @@ export const ZONE: EntryKind = {
     peers: {api: 'peers', flag: 'Comma-separated IP addresses of the nodes in a VXLAN zone.', isMinor: true},
     controller: {api: 'controller', flag: 'Controller of an EVPN zone.', isMinor: true},
     vrfVxlan: {api: 'vrf-vxlan', type: 'number', flag: 'VXLAN ID used for routing in an EVPN zone.', isMinor: true},
-    nodes: {api: 'nodes', type: 'list', flag: 'Comma-separated nodes to deploy the zone on. Default: all nodes.'},
+    nodes: {api: 'nodes', type: 'list', flag: 'Comma-separated nodes to deploy the SDN zone on. Default: all nodes.'},
     ipam: {api: 'ipam', flag: 'IP address management (IPAM) backend, e.g. pve.'},
     dhcp: {api: 'dhcp', flag: 'DHCP server for a zone of type simple, e.g. dnsmasq.'},
     mtu: {api: 'mtu', type: 'number', flag: 'Maximum transmission unit (MTU) in bytes.', isMinor: true},
@@ -128,7 +128,7 @@ export const SUBNET: EntryKind = {
 
 export const RULE: EntryKind = {
   noun: 'firewall rule',
-  idDescription: 'Position of the rule, as shown by `homelab proxmox firewall rule list`.',
+  idDescription: 'Position of the firewall rule, as shown by `homelab proxmox firewall rule list`.',
   topic: 'firewall rule',
   path: '',
   owner: 'firewall-rules',
@@ -141,7 +141,7 @@ export const RULE: EntryKind = {
   fields: {
     direction: {
       api: 'type',
-      flag: 'Traffic direction. Use group to insert the rules of a security group.',
+      flag: 'Direction of the traffic that the firewall rule matches. Use the direction "group" to insert the firewall rules of a security group.',
       choices: ['in', 'out', 'forward', 'group'],
       isRequired: true,
     },
@@ -153,10 +153,10 @@ export const RULE: EntryKind = {
     macro: {api: 'macro', flag: 'Predefined Proxmox VE firewall macro, e.g. HTTPS.'},
     protocol: {api: 'proto', flag: 'IP protocol, e.g. tcp.'},
     port: {api: 'dport', flag: 'Destination ports, e.g. 80,443 or 8000:8010.'},
-    sourcePort: {api: 'sport', flag: 'Source ports.', isMinor: true},
+    sourcePort: {api: 'sport', flag: 'Source ports that the firewall rule matches.', isMinor: true},
     source: {api: 'source', flag: 'Source IP address, network, alias or IP set (+NAME).'},
     destination: {api: 'dest', flag: 'Destination IP address, network, alias or IP set (+NAME).'},
-    interface: {api: 'iface', flag: 'Network interface, e.g. net0.', isMinor: true},
+    interface: {api: 'iface', flag: 'Network interface that the firewall rule applies to, e.g. net0.', isMinor: true},
     log: logLevel('log', 'packets that match the rule'),
     enabled: {api: 'enable', type: 'flag', flag: 'Enable the firewall rule.'},
     comment,
@@ -207,7 +207,11 @@ export const IP_SET_MEMBER: EntryKind = {
   id: 'cidr',
   example: '192.0.2.0/24',
   fields: {
-    excluded: {api: 'nomatch', type: 'flag', flag: 'Exclude the address from the IP set.'},
+    excluded: {
+      api: 'nomatch',
+      type: 'flag',
+      flag: 'Add the address as an exception that the firewall IP set does not match.',
+    },
     comment,
   },
 }

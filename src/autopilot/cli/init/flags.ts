@@ -3,7 +3,10 @@ import {textFlag, textsFlag} from '../../../cli/flags.js'
 
 /** The flags that answer the questions of `autopilot init`. */
 export const answerFlags = {
-  except: textsFlag('Exclude a guest by name, VMID or selector, e.g. tag=test. Can be repeated.', 'GUEST'),
+  except: textsFlag(
+    'Exclude a guest from the autopilot by name, VMID or selector, e.g. tag=test. Can be repeated.',
+    'GUEST',
+  ),
   storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
   root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
   notify: Flags.option({
@@ -11,7 +14,10 @@ export const answerFlags = {
     options: ['phone', 'mail'] as const,
   })(),
   'mail-to': textFlag('Email address to send alerts to.', 'ADDRESS'),
-  'mail-server': textFlag('SMTP server for email alerts, as HOST or HOST:PORT. The default port is 587.', 'SERVER'),
+  'mail-server': textFlag(
+    'SMTP server for email alerts, as HOST or HOST:PORT. The default SMTP port is 587.',
+    'SERVER',
+  ),
   'mail-user': textFlag('SMTP user name. Default: the --mail-to address.', 'USER'),
   'mail-password-file': textFlag('Read the SMTP password from this file.', 'FILE'),
   updates: Flags.option({

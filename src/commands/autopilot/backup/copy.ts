@@ -8,8 +8,8 @@ import {textFlag} from '../../../cli/flags.js'
 export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'
   static override description = [
-    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each copy is verified. A backup that is already at the destination is verified but not copied again.',
-    'Old copies are deleted according to the retention policy of each destination.',
+    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is verified but not copied again.',
+    'Old backup copies are deleted according to the retention policy of each destination.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -19,10 +19,10 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   static override strict = false
   static override flags = {
     ...runFlags,
-    to: textFlag('Copy only to this destination.', 'PLACE'),
+    to: textFlag('Copy backups only to this destination.', 'PLACE'),
     'accept-changes': Flags.boolean({
       description:
-        'Allow an empty destination folder, and allow retention to delete more than half of the copies of a service.',
+        'Copy backups even if the destination folder is empty, and let retention delete more than half of the backup copies of a service.',
     }),
   }
 

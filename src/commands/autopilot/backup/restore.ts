@@ -30,7 +30,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   static override summary = 'Restore a service from a backup.'
   static override description = [
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
-    'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To overwrite the original files or guest, use --in-place.',
+    'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
   static override examples = [
@@ -43,7 +43,10 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     service: Args.string({description: 'Service to restore.', ignoreStdin: true, required: true}),
   }
   static override flags = {
-    to: textFlag('Folder to restore files to. Without --path, the folder must be new or empty.', 'DIR'),
+    to: textFlag(
+      'Folder to restore files to. The folder to restore to must be new or empty, unless you select files with --path.',
+      'DIR',
+    ),
     as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
     'in-place': Flags.boolean({
       description: 'Overwrite the original files, VM or container.',

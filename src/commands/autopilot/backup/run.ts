@@ -10,8 +10,8 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/co
 export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
   static override description = [
-    'Backs up each service, then verifies that the new backup is stored and complete. Verification fails if a disk, volume, path or database is empty or much smaller than in earlier backups.',
-    'After a backup is verified, old backups are deleted according to the retention policy. Failures are sent to your notification channels.',
+    'Backs up each service, then verifies that the new backup is stored and complete. Backup verification fails if a disk, volume, path or database is empty or much smaller than in earlier backups.',
+    'After a backup is verified, old backups are deleted according to the retention policy. Backup failures are reported to your notification channels.',
     'To continue an interrupted backup run, use `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
@@ -25,7 +25,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     ...dryRunFlag,
     ...runFlags,
     'accept-changes': Flags.boolean({
-      description: 'Allow an empty backup folder, and accept backups that are much smaller than earlier backups.',
+      description:
+        'Back up even if the destination folder is empty, and accept backups that are much smaller than earlier backups.',
     }),
   }
 

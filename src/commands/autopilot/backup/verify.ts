@@ -11,7 +11,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
   static override summary = 'Check stored backups for damage.'
   static override description = [
     'Reads the latest file backup of each service in full. Exits with code 10 if a backup is damaged.',
-    "The Proxmox VE API cannot read the contents of VM and container backups. For guest backups, the command only checks that the backup still exists. On Proxmox Backup Server, the command also checks the server's own verification result.",
+    "The Proxmox VE API cannot read the contents of VM and container backups. For guest backups, the command only checks that the backup still exists. For backups on Proxmox Backup Server, the command also checks the result of the server's own verification.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -25,7 +25,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
   static override strict = false
   static override flags = {
     all: Flags.boolean({description: 'Verify all backups, not only the latest backup of each service.'}),
-    from: textFlag('Verify the copies at this destination instead of the primary backups.', 'PLACE'),
+    from: textFlag('Verify the backup copies at this destination instead of the primary backups.', 'PLACE'),
   }
 
   protected override readonly isPatient = true

@@ -23,7 +23,8 @@ export default class AclAdd extends GrantCommand {
     propagate: Flags.boolean({
       allowNo: true,
       default: true,
-      description: 'Also grant the role on everything below the path. Enabled by default.',
+      description:
+        'Also grant the role on everything below the ACL path. The role propagates to lower paths by default.',
     }),
     'create-user': Flags.boolean({description: 'Create the user if it does not exist, and prompt for a password.'}),
     'password-file': Flags.string({

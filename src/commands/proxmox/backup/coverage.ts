@@ -12,16 +12,16 @@ const coverageFlags = {
   'max-age': durationFlag({
     description: 'Exit with code 10 if a guest has no backup within this duration, e.g. 26h or 8d.',
   }),
-  templates: Flags.boolean({description: 'Also check VM and container templates.'}),
+  templates: Flags.boolean({description: 'Also check the backups of VM and container templates.'}),
 }
 
 export default class BackupCoverage extends ListCommand<GuestCoverage, FlagValues<typeof coverageFlags>> {
   static override summary = 'Check which guests have a recent backup.'
   static override description = `The output shows each guest's latest backup and the enabled backup jobs that include the guest.
 
-Use --max-age for monitoring. The exit code is then 10 if a guest has no backup within that duration. The exit code is also 10 if an unreadable storage or backup prevents the check.
+Use --max-age to monitor the age of backups. The exit code is 10 if a guest has no backup newer than --max-age. The exit code is also 10 if the backup age cannot be checked because a storage or backup is unreadable.
 
-The check ignores incomplete backups, damaged backups and the safety copies made by "backup restore --in-place". Backups of a different guest that had the same VMID do not count either.`
+The backup coverage check ignores incomplete backups, damaged backups and the safety copies made by "backup restore --in-place". Backups of an earlier guest with the same VMID do not count as backups of the current guest.`
 
   static override strict = false
   static override args = {

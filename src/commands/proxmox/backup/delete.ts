@@ -10,9 +10,9 @@ import {BackupInventoryService} from '../../../services/backup/find.js'
 
 export default class BackupDelete extends BaseCommand {
   static override summary = 'Delete backups.'
-  static override description = `If any of the named backups is protected, the command deletes nothing. Safety copies made by "backup restore --in-place" are an exception: you can delete them without removing their protection.
+  static override description = `If any of the named backups is protected, the command deletes nothing. You can delete the safety copies made by "backup restore --in-place" without removing their protection.
 
-To apply a retention policy instead, use "backup prune".`
+To delete backups according to a retention policy, use "backup prune".`
   static override hiddenAliases = ['proxmox:backup:rm']
   static override strict = false
   static override args = {backup: backupArg}

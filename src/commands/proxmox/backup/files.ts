@@ -21,11 +21,11 @@ export default class BackupFiles extends BackupCommand {
   static override summary = 'List the files in a Proxmox Backup Server backup.'
   static override description = `Without a path, the command lists the disks and archives in the backup. Browsing a VM backup takes a few seconds, because the node starts a small helper VM.
 
-Only backups on Proxmox Backup Server can be browsed. For other backups, the exit code is 8; use "backup restore --as" to restore them as a new guest instead.`
+Only backups on Proxmox Backup Server can be browsed. Browsing a backup on any other storage exits with code 8. To see the files in a backup that cannot be browsed, restore it as a new guest with "backup restore --as".`
   static override args = {
     backup: backupArg,
     path: Args.string({
-      description: 'Directory to list. The path starts with the name of a disk or archive in the backup.',
+      description: 'Directory in the backup to list. A path in a backup starts with the name of a disk or archive.',
       required: false,
     }),
   }

@@ -8,12 +8,13 @@ export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBa
   static override args = {
     backup: backupArg,
     text: Args.string({
-      description: 'New notes, or - to read them from stdin. Omit this argument to print the current notes.',
+      description:
+        'New notes for the backup, or - to read them from stdin. Omit the text to print the current notes of the backup.',
       required: false,
     }),
   }
 
-  static override flags = {...backupNodeFlag, clear: Flags.boolean({description: 'Remove the notes.'})}
+  static override flags = {...backupNodeFlag, clear: Flags.boolean({description: 'Remove the notes from the backup.'})}
   static override examples = [
     '<%= config.bin %> <%= command.id %> web@latest',
     '<%= config.bin %> <%= command.id %> web@latest "before the upgrade"',

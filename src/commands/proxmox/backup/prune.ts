@@ -22,9 +22,9 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupPrune extends BaseCommand {
   static override summary = 'Delete old backups according to a retention policy.'
-  static override description = `Set the retention policy with the --keep flags, or omit them to use each storage's own policy. The policy applies separately to each guest on each storage.
+  static override description = `Set the retention policy with the --keep flags, or omit them to use each storage's own policy. The retention policy applies separately to each guest on each storage.
 
-Proxmox VE selects the backups to delete. The command checks that selection against the policy, shows it, and asks for confirmation. Protected backups and renamed backup files are always kept.
+Proxmox VE selects the backups to delete. The command checks the backups to delete against the retention policy, lists them, and asks for confirmation. Pruning never deletes protected backups or renamed backup files.
 
 To prune the backups of a deleted guest, pass its VMID or use --all.`
   static override strict = false
@@ -46,7 +46,8 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     ...backupPlaceFlags,
     ...keepFlags,
     'trust-server': Flags.boolean({
-      description: 'Prune even if Proxmox VE selects different backups than homelab expects.',
+      description:
+        'Prune even if Proxmox VE would delete different backups than homelab expects from the retention policy.',
     }),
     ...confirmFlags,
     ...dryRunFlag,

@@ -19,13 +19,13 @@ export default class BackupRestore extends BaseCommand {
 - Over the original guest: use --in-place.
 - To bring back a deleted guest unchanged: use --vmid with its old VMID.
 
-Restoring as a new guest never affects the original. The new guest gets new MAC addresses. By default, its network is disconnected, its bind mounts are dropped, and it does not start at boot.
+Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. Add --stop if the guest is running. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy.
+An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy.
 
-To refer to a deleted guest, use its VMID or the first line of its backup notes, which is usually its name.
+To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
-Every disk in the backup is restored. A VM's disks go either to their original storages or all to one storage. A container's disks can each go to a different storage.`
+Every disk in the backup is restored. A VM's disks are restored either to their original storages or all to one storage. A container's disks can each be restored to a different storage.`
   static override args = {backup: backupArg}
   static override examples = [
     {

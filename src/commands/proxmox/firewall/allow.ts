@@ -8,7 +8,7 @@ import {ENABLE_CLUSTER_FIREWALL} from '../../../services/entry/undo.js'
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'
   static override description = [
-    "Adds a firewall rule that allows incoming connections to the port. The rule takes effect only if the firewall is enabled on the cluster, the guest and the guest's network devices. The command tells you where the firewall is still disabled.",
+    "Adds a firewall rule that allows incoming connections to the port. A guest's firewall rule takes effect only if the firewall is enabled on the cluster, the guest and the guest's network devices. The command reports whether the firewall is still disabled on the cluster, the guest or its network devices.",
     'Use --enable to enable the firewall wherever it is still disabled. A guest with an enabled firewall accepts only the traffic that its rules allow. With the cluster firewall enabled, nodes accept logins only from their local network.',
   ].join('\n\n')
   static override examples = [

@@ -38,9 +38,9 @@ const guestQuestions: readonly Question[] = [
 
 export default class JobCreate extends BaseCommand {
   static override summary = 'Create a scheduled backup job.'
-  static override description = `Select the guests to back up by name or VMID, or use --all or --pool. Add --dry-run to see when the job would run.
+  static override description = `Select the guests to back up by name or VMID, or use --all or --pool. Add --dry-run to see when the backup job would run.
 
-By default, the job uses snapshot mode and zstd compression, and saves the guest name in each backup's notes.
+By default, the backup job uses snapshot mode and zstd compression, and saves the guest name in each backup's notes.
 
 The command warns you if a selected guest is on a node that cannot access the storage, because that guest's backup would fail.`
 
@@ -53,11 +53,11 @@ The command warns you if a selected guest is on a node that cannot access the st
   ]
 
   static override flags = {
-    id: textFlag('ID of the new job. Default: a random ID.', 'ID'),
+    id: textFlag('ID of the new backup job. Default: a random ID.', 'ID'),
     schedule: Flags.string({...scheduleFlag, required: true}),
     storage: Flags.string({description: 'Storage to write the backups to.', helpValue: 'STORAGE', required: true}),
     ...jobFlags,
-    disable: Flags.boolean({description: 'Create the job in a disabled state.'}),
+    disable: Flags.boolean({description: 'Create the backup job in a disabled state.'}),
     ...dryRunFlag,
   }
 

@@ -5,7 +5,7 @@ import {JobLastRunService, type ListedJob} from '../../../services/job/last-run.
 export default class JobList extends ListCommand<ListedJob> {
   static override summary = 'List backup jobs.'
   static override description =
-    "The LAST RUN and RESULT columns show each job's most recent scheduled run in the task history. Listing jobs requires the Sys.Audit privilege on /."
+    "The LAST RUN and RESULT columns show each job's most recent scheduled run in the task history. Listing backup jobs requires the Sys.Audit privilege on /."
   static override hiddenAliases = ['proxmox:job:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -9,15 +9,15 @@ import {defined} from '../../../domain/defined.js'
 import {JobNextService, type PlannedRun} from '../../../services/job/next.js'
 
 const nextFlags = {
-  count: countFlag({description: 'Number of runs to show.', default: 10, max: 1000}),
+  count: countFlag({description: 'Number of upcoming backup job runs to show.', default: 10, max: 1000}),
   schedule: Flags.string(scheduleFlag),
 }
 
 export default class JobNext extends ListCommand<PlannedRun, FlagValues<typeof nextFlags>> {
   static override summary = 'List the upcoming runs of backup jobs.'
-  static override description = `By default, the command lists the runs of all enabled jobs. Use --schedule to test a schedule before you create a job.
+  static override description = `By default, the command lists the upcoming runs of all enabled backup jobs. Use --schedule to test a schedule before you create a job.
 
-Each node runs a job in its own local time. If your nodes are in different time zones, the output has one line per time zone.`
+Each node runs a backup job in its own local time. If your nodes are in different time zones, the output has one line per time zone.`
 
   static override strict = false
   static override args = {job: Args.string({description: 'IDs of the backup jobs.', required: false})}

@@ -8,7 +8,7 @@ export default class JobRun extends BackupRunCommand {
   static override summary = 'Run a backup job now.'
   static override description = `The command backs up the job's guests with the job's mode, retention, notes and notification settings. Each guest is backed up in a separate task.
 
-You can also run a disabled job. A manual run does not affect the job's schedule.`
+You can run a backup job manually even if it is disabled. Running a backup job manually does not affect its schedule.`
 
   static override strict = true
   static override args = {job: Args.string({description: 'ID of the backup job.', required: true})}

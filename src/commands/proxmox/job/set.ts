@@ -9,9 +9,9 @@ import {BackupJobService} from '../../../services/job/jobs.js'
 
 export default class JobSet extends BaseCommand {
   static override summary = 'Update a backup job.'
-  static override description = `Use --add and --remove to edit the job's guest list. To replace the whole list, name the guests after the job ID.
+  static override description = `Use --add and --remove to edit the backup job's guest list. To replace the whole guest list of a backup job, name the guests after the job ID.
 
-A job selects its guests in one of three ways: a guest list, --all or --pool. Setting one of these replaces the previous selection.
+A backup job selects its guests in one of three ways: a guest list, --all or --pool. Setting a guest list, --all or --pool replaces the backup job's previous selection of guests.
 
 The exit code is 6 if someone else changes the job at the same time.`
 
@@ -35,8 +35,8 @@ The exit code is 6 if someone else changes the job at the same time.`
     storage: textFlag('Storage to write the backups to.', 'STORAGE'),
     ...jobGuestFlags,
     ...jobFlags,
-    enable: Flags.boolean({description: 'Enable the job.', exclusive: ['disable']}),
-    disable: Flags.boolean({description: 'Disable the job.'}),
+    enable: Flags.boolean({description: 'Enable the backup job.', exclusive: ['disable']}),
+    disable: Flags.boolean({description: 'Disable the backup job.'}),
     unset: unsetFlag,
     ...dryRunFlag,
   }

@@ -6,17 +6,17 @@ import {ContainerCreateService} from '../../../services/clone/create.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
-  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching file, such as debian-12-standard_12.7-1_amd64.tar.zst. You can also pass a full file name or a volume ID.
+  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID.
 
 By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP.
 
-To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. The clone keeps the template's settings unless you override them. The --net and --mount flags add devices to the clone.
+To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them. When you clone a template, --net and --mount add devices to those of the template.
 
-Settings are taken from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
+The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
   static override hiddenAliases = ['proxmox:ct:create']
   static override args = {
     name: Args.string({
-      description: 'Name of the new container. Optional if the file passed with -f sets the name.',
+      description: 'Name of the new container. The name is optional if the guest file passed with -f sets it.',
       required: false,
     }),
     template: Args.string({

@@ -11,15 +11,15 @@ interface LxcExecFlags extends ExecFlags {
 
 export default class LxcExec extends GuestExecCommand<LxcExecFlags> {
   static override summary = 'Run a command in a container (requires SSH to the node).'
-  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root. Add --shell to use pipes, variables or globs.
+  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container. Add --shell to use pipes, variables or globs in the command that you run in the guest.
 
-By default, homelab logs in as root at the node's cluster address. Other SSH users need sudo access to pct. To change the SSH settings, add an ssh section to the context in your config file:
+By default, homelab connects over SSH as root to the node's IP address in the cluster. SSH users other than root need sudo access to pct on the node. To change the SSH settings, add an ssh section to the context in your config file:
 
 ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
 
-Input and output pass through unchanged, and interactive programs work when you run homelab in a terminal.
+The input and output of your command pass through unchanged, and interactive programs work when you run homelab in a terminal.
 
-The exit code is your command's exit code. The exception is 255, which counts as an SSH failure and becomes exit code 3. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".`
+homelab exits with the exit code of the command that ran in the container. If your command exits with 255, homelab treats it as an SSH failure and exits with code 3. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".`
 
   static override hiddenAliases = ['proxmox:ct:exec']
   static override examples = [
@@ -33,7 +33,8 @@ The exit code is your command's exit code. The exception is 255, which counts as
     ...execFlags,
     tty: Flags.boolean({
       allowNo: true,
-      description: 'Allocate a pseudo-terminal. On by default when stdin and stdout are terminals.',
+      description:
+        'Allocate a pseudo-terminal for the command in the guest. By default, a pseudo-terminal is allocated when stdin and stdout are terminals.',
     }),
   }
 

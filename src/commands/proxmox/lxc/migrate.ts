@@ -3,7 +3,7 @@ import {GuestMigrateCommand, lxcMigrateFlags} from '../../../cli/guest/migrate-c
 export default class LxcMigrate extends GuestMigrateCommand {
   static override summary = 'Migrate containers to another node.'
   static override description =
-    'Containers cannot be live-migrated. To migrate a running container, pass --restart. The container then shuts down and starts again on the target node.'
+    'Containers cannot be live-migrated. To migrate a running container, pass --restart. With --restart, a migrated container shuts down and starts again on the target node.'
   static override hiddenAliases = ['proxmox:ct:migrate']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --to pve2 --restart',

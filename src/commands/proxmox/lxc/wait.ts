@@ -8,8 +8,8 @@ export default class LxcWait extends GuestWaitCommand {
 - ip4, ip6: the container has an IPv4 or IPv6 address
 - tcp:53: the port accepts connections from this machine
 - http:/health, http:8080/health: a GET request to the container returns a status below 400
-- https:/health, https:8443/health: the same check over HTTPS, without certificate verification
-- https://app.lan/health: the same check for a full URL, with certificate verification
+- https:/health, https:8443/health: an HTTPS request returns a status below 400, without certificate verification
+- https://app.lan/health: the URL returns a status below 400, with certificate verification
 
 If the container is stopped, the command keeps waiting but does not start it.
 

@@ -4,8 +4,8 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 export default class NodeConsole extends ConsoleCommand {
   static override summary = 'Open a shell on a node.'
   static override description = [
-    'The user root@pam gets a root shell, and other users get a login prompt. The node console does not work with API tokens.',
-    'Press Ctrl-] to close the shell. All other keys, including Ctrl-C, are sent to the node.',
+    'On the node console, root@pam gets a root shell, and other users get a login prompt. The node console does not work with API tokens.',
+    'Press Ctrl-] to close the shell. The console sends every key except Ctrl-] to the node, including Ctrl-C.',
     'Exits with code 0 when the shell is closed, or code 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [

@@ -12,10 +12,10 @@ import {carryOut} from '../../../cli/change.js'
 export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
   static override description = [
-    'Running VMs are live-migrated, and containers are restarted on their new nodes. Stopped guests stay on the node unless you use --with-stopped. Templates always stay on the node. To move the guests back later, use `homelab proxmox node return`.',
-    'All migrations are planned first, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the plan and asks for confirmation. If a running guest cannot be migrated, no guests are moved unless you set --blocked.',
-    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, HA guests are migrated like other guests. In that case, a guest cannot be moved if an HA rule would send it straight back.',
-    'The plan is checked again before each migration. If the plan is no longer valid, the drain stops with exit code 8. If the state of a guest is unknown, the drain stops with exit code 12. To resume an interrupted drain, run the same command again.',
+    'Draining a node live-migrates its running VMs, and its running containers are restarted on their new nodes. Stopped guests stay on a drained node unless you use --with-stopped. Templates always stay on a drained node. To move the guests back to a drained node, use `homelab proxmox node return`.',
+    'Before draining a node, the command plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the migration plan and asks for confirmation. If a running guest cannot be migrated, the drain moves no guests unless you set --blocked.',
+    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access to the node, the drain migrates HA guests like other guests. A drain without SSH access cannot move a guest that an HA rule would send straight back to the node.',
+    'The migration plan is checked again before each guest moves. If the migration plan is no longer valid, the node drain stops with exit code 8. If the state of a guest is unknown, the drain stops with exit code 12. To resume an interrupted node drain, run the same command again.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',
@@ -31,7 +31,7 @@ export default class NodeDrain extends NodeMoveCommand {
     ...dryRunFlag,
     ...confirmFlags,
     plan: textFlag(
-      'Run the migration plan saved in this file. With --dry-run, save the plan to this file instead.',
+      'Run the migration plan saved in this file. With --dry-run, --plan saves the migration plan to the file instead of running it.',
       'FILE',
     ),
     blocked: Flags.option({options: ['fail', 'shutdown', 'leave'] as const})({

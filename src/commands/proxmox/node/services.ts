@@ -5,7 +5,7 @@ import {NodeInfoService} from '../../../services/node/info.js'
 import type {NodeService} from '../../../domain/node/info.js'
 
 const serviceFlags = {
-  down: Flags.boolean({description: 'Show only services that are enabled but not running.'}),
+  down: Flags.boolean({description: 'Show only system services that are enabled but not running.'}),
 }
 
 export default class NodeServices extends ListCommand<NodeService, FlagValues<typeof serviceFlags>, NodeArgument> {

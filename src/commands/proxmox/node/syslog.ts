@@ -22,7 +22,7 @@ const nodeTimeFlag = (description: string) =>
 export default class NodeSyslog extends BaseCommand {
   static override summary = 'Show the system log of a node.'
   static override description =
-    "By default, the command shows the most recent log lines. With --since, --until or --service, the command shows the earliest matching lines instead. All times are in the node's time zone."
+    "By default, the command shows the most recent log lines. With --since, --until or --service, the command shows the earliest matching log lines instead of the most recent. All times in the system log are in the node's time zone."
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --limit 20',
     '<%= config.bin %> <%= command.id %> pve1 --since "2026-11-21 08:00"',
@@ -32,7 +32,7 @@ export default class NodeSyslog extends BaseCommand {
   static override flags = {
     since: nodeTimeFlag('Show log lines from this time on.'),
     until: nodeTimeFlag('Show log lines up to this time.'),
-    service: textFlag('Filter by service, e.g. pveproxy.', 'SERVICE'),
+    service: textFlag('Show only the log lines of this system service, e.g. pveproxy.', 'SERVICE'),
     limit: countFlag({default: 500, description: 'Maximum number of log lines to show.', max: 50_000}),
   }
 

@@ -4,7 +4,7 @@ import {NodePowerCommand} from '../../../cli/node/power-command.js'
 export default class NodeWake extends NodePowerCommand {
   static override summary = 'Power on a node with Wake-on-LAN.'
   static override description =
-    "Another node sends the Wake-on-LAN packet to the MAC address set in the node's options. The command waits until the node has rejoined the cluster."
+    'An online node sends the Wake-on-LAN packet to the MAC address set in the options of the node to wake. The command waits until the node has rejoined the cluster.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     '<%= config.bin %> <%= command.id %> pve1 --no-wait',

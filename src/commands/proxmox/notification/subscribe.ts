@@ -9,7 +9,7 @@ type Event = keyof typeof EVENTS
 export default class NotificationSubscribe extends BaseCommand {
   static override summary = 'Send Proxmox VE notifications to your phone with ntfy.'
   static override description =
-    'Creates a notification target that posts to an ntfy URL, and a matcher that routes notifications to that target. By default, you are notified only about failed backups.'
+    'Creates a notification target that posts to an ntfy URL, and a matcher that routes notifications to that target. By default, the ntfy subscription notifies you only about failed backups.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> phone https://ntfy.sh/my-secret-topic',
     '<%= config.bin %> <%= command.id %> phone https://ntfy.sh/my-secret-topic --event errors',

@@ -13,17 +13,17 @@ type Outcome = GuestPlacement | readonly SpecPlacement[]
 
 export default class PlacementExplain extends BaseCommand<Outcome> {
   static override summary = 'Show which node is best for a guest, and why.'
-  static override description = `The command scores each eligible node and explains why the other nodes are ruled out. Pass a guest file instead of a name to see where "vm create -f" would put a new VM. Add --type lxc if the file defines a container.
+  static override description = `The command scores each node that can run the guest, and explains why the other nodes cannot. Pass a guest file instead of a name to see where "vm create -f" would put a new VM. Add --type lxc if the guest file defines a container.
 
-A node is ruled out if:
+A node cannot run the guest if:
 - the node is offline or in maintenance mode
 - the node lacks a storage, bridge or mapped device that the guest needs
 - an HA rule keeps the guest off the node
-- the guest would push the node's memory usage over the limit
+- the guest would push the node's memory usage over the memory limit
 
-A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. The limit is 90% unless you set --memory-ceiling, or placement.memoryCeiling in your context.
+A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. The limit on a node's memory usage is 90% unless you set --memory-ceiling, or placement.memoryCeiling in your context.
 
-The score combines five weighted factors:
+A node's placement score combines five weighted factors:
 - memory (100): free memory after placing the guest
 - spread (30): separation from guests with the same tags or similar names, such as web-1 and web-2
 - affinity (20): an HA rule prefers the node
@@ -57,7 +57,7 @@ The score combines five weighted factors:
     }),
     to: textFlag('Check only this node, and fail if the guest cannot run there.', 'NODE'),
     type: Flags.option({
-      description: 'Type of guest that the file defines.',
+      description: 'Type of guest that the guest file defines.',
       options: ['vm', 'lxc'] as const,
       default: 'vm',
     })(),

@@ -2,7 +2,8 @@ import {PoolMembersCommand} from '../../../cli/cluster/pool-command.js'
 
 export default class PoolAdd extends PoolMembersCommand {
   static override summary = 'Add guests and storages to a pool.'
-  static override description = 'A guest can be in only one pool, so adding a guest removes it from its previous pool.'
+  static override description =
+    'A guest can be in only one pool, so adding a guest to a pool removes it from its previous pool.'
   static override examples = ['<%= config.bin %> <%= command.id %> lab web db --storage nas']
   protected readonly isRemoval = false
 }

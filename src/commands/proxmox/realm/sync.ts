@@ -9,7 +9,7 @@ export default class RealmSync extends BaseCommand {
   static override args = {realm: Args.string({description: 'Name of the realm.', required: true})}
   static override flags = {
     scope: Flags.string({
-      description: 'Whether to sync users, groups or both.',
+      description: "Whether to sync users, groups or both from the realm's directory server.",
       options: ['users', 'groups', 'both'],
       default: 'both',
     }),

@@ -16,9 +16,9 @@ interface DeleteFlags extends GuestActionFlags {
 
 export default class SnapshotDelete extends SnapshotRemovalCommand<DeleteFlags, SnapshotDeletion> {
   static override summary = 'Delete snapshots of VMs and containers.'
-  static override description = `Pass a guest, followed by the snapshots to delete. To delete snapshots from several guests, select the guests with -l or --all and pass only the snapshot names. Selected guests that do not have the snapshot are skipped.
+  static override description = `Pass a guest, followed by the snapshots to delete. To delete snapshots from several guests, select the guests with -l or --all and pass only the snapshot names. Selected guests that do not have the snapshot to delete are skipped.
 
-If the storage fails to delete a snapshot, the guest may stay locked. Unlock the guest as the error message describes, then retry with --force.`
+If the storage fails to delete a snapshot, the guest may stay locked. After a failed snapshot deletion, unlock the guest as the error message describes, then retry with --force.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT... [-l key=value...] [--all] [--force] [-y]'
   static override hiddenAliases = ['proxmox:snapshot:rm']
   static override examples = [

@@ -9,7 +9,7 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class SnapshotDiff extends BaseCommand {
   static override summary = 'Show configuration changes since a snapshot.'
-  static override description = `Pass one snapshot to compare it with the current configuration, or two snapshots to compare them with each other. Disk contents are not compared.
+  static override description = `Pass one snapshot to compare it with the current configuration, or two snapshots to compare them with each other. A snapshot diff compares only the configuration, not the disk contents.
 
 The exit code is 0 if the configurations match and 1 if they differ.`
   static override examples = [

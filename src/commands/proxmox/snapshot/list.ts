@@ -11,9 +11,9 @@ import type {Failure} from '../../../domain/failure.js'
 
 export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
   static override summary = 'List the snapshots of VMs and containers.'
-  static override description = `By default, the command shows a snapshot tree for every guest that has snapshots. Use --columns to get a table instead.
+  static override description = `By default, the command shows a snapshot tree for every guest that has snapshots. Use --columns to list snapshots as a table instead of a tree.
 
-Table, JSON and CSV output have one row per snapshot, plus a row named "current" for the guest's current state. The snapState field is set only on incomplete snapshots.`
+Table, JSON and CSV output have one row per snapshot, plus a row named "current" for the guest's current state. In the snapshot list, the snapState field is set only on incomplete snapshots.`
   static override hiddenAliases = ['proxmox:snapshot:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',

@@ -21,7 +21,7 @@ const {wait: _waits, ...pruneFlags} = guestActionFlags
 
 export default class SnapshotPrune extends SnapshotRemovalCommand<PruneFlags, PrunePreview> {
   static override summary = 'Delete old snapshots according to a retention policy.'
-  static override description = `Retention rules apply to each guest separately and work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. Each further rule then keeps one snapshot per hour, day, week, month or year for N more periods.
+  static override description = `Snapshot retention rules apply to each guest separately and work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. After --keep-last, each other --keep rule keeps one snapshot per hour, day, week, month or year for N more periods.
 
 Use --older-than to delete only snapshots past a certain age, with or without --keep rules.
 
@@ -45,7 +45,7 @@ The command always lists the snapshots before deleting them.`
     }),
     any: Flags.boolean({description: 'Prune manual snapshots as well as automatic ones.'}),
     'time-zone': textFlag(
-      "Time zone that determines when each hour, day and week begins. Default: the node's time zone.",
+      "Time zone that determines when each hour, day and week of the retention rules begins. Default: the node's time zone.",
       'ZONE',
       'KEEP',
     ),

@@ -20,9 +20,9 @@ interface RollbackFlags extends GuestActionFlags {
 
 export default class SnapshotRollback extends GuestActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
   static override summary = 'Roll back a guest to a snapshot.'
-  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm, type the guest's name or pass --yes. Use -l or --all to roll back several guests to snapshots with the same name.
+  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. Use -l or --all to roll back several guests to snapshots with the same name.
 
-A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest, the command checks for locks, missing storages and storage limitations.
+A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest for a rollback, the command checks for locks, missing storages and storage limitations.
 
 On ZFS and on storages that use volume chains, you can roll back only to the most recent snapshot.`
   static override usage = '<%= command.id %> GUEST SNAPSHOT [-l key=value...] [--all] [--start | --no-start] [-y]'
@@ -38,7 +38,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
     start: Flags.boolean({
       allowNo: true,
       description:
-        'Start the guest after the rollback. By default, the guest is started only if it was running before.',
+        'Start the guest after the rollback. By default, the guest is started only if it was running before the rollback.',
     }),
   }
 

@@ -12,9 +12,9 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class StorageContent extends BaseCommand<VolumeRow[]> {
   static override summary = 'List the contents of a storage.'
-  static override description = `The list includes guest disks, ISO images, templates and backups. For a local storage, the list covers every node.
+  static override description = `The content of a storage includes guest disks, ISO images, templates and backups. For a local storage, the command lists the content on every node.
 
-Disk sizes are the virtual sizes that guests see. To see the space in use, add --columns volume,sizeBytes,usedBytes. Not all storage types report used space.
+Disk sizes are the virtual sizes that guests see. To see the space that each volume uses, add --columns volume,sizeBytes,usedBytes. Not all storage types report used space.
 
 Offline nodes are skipped with a warning. The exit code is 9 if an online node does not respond.`
   static override examples = [
@@ -28,7 +28,8 @@ Offline nodes are skipped with a warning. The exit code is 9 if an online node d
   static override flags = {
     node: textFlag('Filter by node.', 'NODE'),
     type: Flags.option({options: CONTENT_TYPES})({
-      description: 'Filter by content type. Use "images" for VM disks and "rootdir" for container disks.',
+      description:
+        'Filter by content type. The content type of VM disks is "images", and that of container disks is "rootdir".',
     }),
     guest: textFlag('Filter by guest.', 'NAME|VMID'),
     parallel: parallelFlags.parallel,

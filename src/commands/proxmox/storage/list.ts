@@ -6,9 +6,9 @@ import {StorageService, type NodeStorageRow, type StorageRow} from '../../../ser
 
 export default class StorageList extends ListCommand<NodeStorageRow | StorageRow, {readonly 'by-node': boolean}> {
   static override summary = 'List storages with their nodes and free space.'
-  static override description = `The size of a local storage is the total across all its nodes. Use --by-node to see each node separately.
+  static override description = `The size of a local storage is the total across all its nodes. Use --by-node to see the storages of each node separately.
 
-A storage has the status "partly" if only some of its nodes can use it. The status is "unknown" if no node can use the storage or all its nodes are offline.`
+A storage has the status "partly" if only some of its nodes can use it. A storage has the status "unknown" if no node can use it or all its nodes are offline.`
   static override hiddenAliases = ['proxmox:storage:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -6,7 +6,7 @@ import {StorageRemovalService, type RemovedStorage} from '../../../services/stor
 
 export default class StorageRemove extends BaseCommand {
   static override summary = 'Remove a storage from the cluster without deleting its data.'
-  static override description = `The data stays in place, so backups and ISO images reappear if you add the storage again.
+  static override description = `Removing a storage does not delete its data, so backups and ISO images reappear if you add the storage again.
 
 Unless you pass --force, the command refuses to remove a storage that is in use. A storage is in use if a guest, a backup job, a replication job or another storage depends on it.`
   static override hiddenAliases = ['proxmox:storage:rm', 'proxmox:storage:delete']

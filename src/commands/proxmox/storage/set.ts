@@ -11,7 +11,7 @@ import {StorageChangeService} from '../../../services/storage/change.js'
 
 export default class StorageSet extends BaseCommand {
   static override summary = "Update a storage's configuration."
-  static override description = `Use the flags for common settings. Pass any other Proxmox VE storage option as key=value; "storage show" lists the current options. You cannot change where the data is stored, such as the path, server or volume group.
+  static override description = `Common storage settings have their own flags. Pass any other Proxmox VE storage option as key=value; "storage show" lists the current options. You cannot change where an existing storage keeps its data, such as the path, server or volume group.
 
 If someone else changes the storage at the same time, nothing is applied and the exit code is 6.`
   static override examples = [

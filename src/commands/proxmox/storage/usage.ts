@@ -10,7 +10,7 @@ export default class StorageUsageCommand extends BaseCommand<GuestUsage[] | Stor
   static override summary = 'Show storage usage by content type or by guest.'
   static override description = `The command adds up the contents of the storages on all nodes. Disk sizes are the virtual sizes that guests see, so the total can exceed the capacity of thin-provisioned storage.
 
-The space actually in use (usedBytes) is available only for file-based storage. LVM, ZFS and Proxmox Backup Server storages do not report that value.
+The space actually in use (usedBytes) is available only for file-based storage. LVM, ZFS and Proxmox Backup Server storages do not report the space that each volume uses.
 
 Offline nodes are skipped with a warning. The exit code is 9 if a storage cannot be read.`
   static override examples = [

@@ -9,27 +9,29 @@ import {TaskListService} from '../../../services/task/list.js'
 
 const taskListFlags = {
   node: textsFlag('Filter by node; repeatable.', 'NODE'),
-  guest: textFlag('Filter by guest name or VMID. Deleted guests are included.', 'NAME'),
+  guest: textFlag('Filter by guest name or VMID. The guest filter also finds the tasks of deleted guests.', 'NAME'),
   type: textFlag('Filter by task type, e.g. vzdump.', 'TYPE'),
   user: textFlag('Show only tasks whose user name contains this text.', 'TEXT'),
   state: choicesFlag<TaskState>({
     choices: TASK_STATES,
-    description: `Filter by state: ${TASK_STATES.join(', ')}.`,
+    description: `Filter by task state: ${TASK_STATES.join(', ')}.`,
   }),
   since: momentFlag({
     description: 'Show only tasks started after this time, e.g. 2h, 3d, 2026-01-31 or 2026-01-31T10:00.',
   }),
   until: momentFlag({description: 'Show only tasks started before this time, in the same format as --since.'}),
-  running: Flags.boolean({description: 'Show only running tasks. Same as --state running.'}),
-  errors: Flags.boolean({description: 'Show only tasks with errors or warnings. Same as --state failed,warnings.'}),
+  running: Flags.boolean({description: 'Show only running tasks. --running is the same as --state running.'}),
+  errors: Flags.boolean({
+    description: 'Show only tasks with errors or warnings. --errors is the same as --state failed,warnings.',
+  }),
   limit: countFlag({description: 'Maximum number of tasks to show.', default: 50}),
 }
 
 export default class TaskList extends ListCommand<TaskSummary, FlagValues<typeof taskListFlags>> {
   static override summary = 'List running and recent tasks.'
-  static override description = `The list covers all online nodes and shows the newest tasks first. Without the Sys.Audit privilege on a node, you see only your own tasks on that node.
+  static override description = `The task list covers all online nodes and shows the newest tasks first. Without the Sys.Audit privilege on a node, you see only your own tasks on that node.
 
-The --guest filter does not match backup tasks that cover several guests. Use --type vzdump to find those tasks.`
+The --guest filter does not match backup tasks that cover several guests. Use --type vzdump to find backup tasks that cover several guests.`
 
   static override hiddenAliases = ['proxmox:task:ls']
   static override examples = [

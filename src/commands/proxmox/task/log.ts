@@ -9,7 +9,7 @@ import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskLog extends BaseCommand {
   static override summary = "Print a task's log."
-  static override description = `Use --follow to stream the log until the task ends. The exit code then reflects the task's result: 0 for success, and usually 7 for failure.
+  static override description = `Use --follow to stream the task log until the task ends. With --follow, the exit code reflects the task's result: 0 for success, and usually 7 for failure.
 
 To find out why a task failed, use "task why".`
 

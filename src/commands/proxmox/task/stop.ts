@@ -8,7 +8,7 @@ import {TaskService} from '../../../services/task/tasks.js'
 export default class TaskStop extends BaseCommand {
   static override summary = 'Stop running tasks.'
   static override description =
-    'Stopping a task does not undo its work, although some tasks clean up after themselves. Proxmox VE gives the task five seconds to exit before killing it. Tasks that have already finished are skipped.'
+    'Stopping a task does not undo its work, although some tasks clean up after themselves. When you stop a task, Proxmox VE gives it five seconds to exit before killing it. Stopping a task that has already finished does nothing.'
 
   static override strict = false
   static override args = {

@@ -10,7 +10,7 @@ import {TaskService} from '../../../services/task/tasks.js'
 
 export default class TaskWait extends BaseCommand {
   static override summary = 'Wait for tasks to finish.'
-  static override description = `By default, the command waits for all the tasks. With --any, the command returns when the first task succeeds or fails, and reports the remaining tasks as skipped.
+  static override description = `By default, the command waits until all the tasks that you name have finished. With --any, the command returns when the first task succeeds or fails, and reports the remaining tasks as skipped.
 
 ${NOTIFY_HELP}`
 

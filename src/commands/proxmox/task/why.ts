@@ -5,9 +5,9 @@ import {TaskWhyService, type TaskExplanation} from '../../../services/task/why.j
 
 export default class TaskWhy extends BaseCommand<TaskExplanation> {
   static override summary = 'Explain why a task failed and what to do next.'
-  static override description = `The output shows the errors and warnings from the task log. For known problems, the output also names the cause and suggests a command to run next.
+  static override description = `The output shows the errors and warnings from the task log. For known task errors, the output also names the cause and suggests a command to run next.
 
-The exit code is 0 even if the task failed. In scripts, use "task wait" to get the task's result as an exit code.`
+"task why" exits with code 0 even if the task that it explains failed. In scripts, use "task wait" to get the task's result as an exit code.`
 
   static override args = {
     upid: Args.string({

@@ -12,7 +12,7 @@ interface AvailableFlags {
 
 export default class TemplateAvailable extends ListCommand<AvailableTemplate, AvailableFlags, {word?: string}> {
   static override summary = 'List the container templates available for download.'
-  static override description = `The list comes from the node's template index, which you can refresh by running "pveam update" on the node. Pass a name from the list to "template download".
+  static override description = `The list of downloadable templates comes from the node's template index, which you can refresh by running "pveam update" on the node. To download a listed template, pass its name to "template download".
 
 On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI registry.`
   static override args = {
@@ -22,7 +22,7 @@ On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI reg
   }
   static override flags = {
     node: textFlag('Node to query. Default: any online node.', 'NAME'),
-    section: textFlag('Filter by section: system, turnkeylinux or mail.', 'SECTION'),
+    section: textFlag('Filter templates by section: system, turnkeylinux or mail.', 'SECTION'),
   }
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

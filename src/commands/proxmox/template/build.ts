@@ -10,7 +10,7 @@ import {carryOutAll, plannedTogether} from '../../../cli/change.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
   static override summary = 'Build a VM template from an official cloud image.'
-  static override description = `The node downloads the cloud image and verifies the publisher's checksum. The command then creates a VM from the image and converts the VM to a template. The template has a cloud-init drive, a serial console and the guest agent option enabled. A failed build is cleaned up automatically.
+  static override description = `The node downloads the cloud image and verifies the publisher's checksum. The command creates a VM from the downloaded cloud image and converts the VM to a template. A template built from a cloud image has a cloud-init drive, a serial console and the guest agent option enabled. A failed template build is cleaned up automatically.
 
 Use "template catalogue" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
 

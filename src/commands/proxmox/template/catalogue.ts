@@ -4,11 +4,11 @@ import type {Column} from '../../../cli/output/columns.js'
 
 export default class TemplateCatalogue extends ListCommand<ImageRow> {
   static override summary = 'List the cloud images that you can build VM templates from.'
-  static override description = `The catalogue contains official x86-64 cloud images. To add your own image, define it under "images" in your config file:
+  static override description = `The image catalogue contains official x86-64 cloud images. To add your own cloud image to the catalogue, define it under "images" in your config file:
 
 images: {debian-13-lab: {url: https://mirror.lan/debian-13.qcow2, checksumUrl: https://mirror.lan/SHA512SUMS, user: ops}}
 
-An image definition accepts these keys: url, checksumUrl or checksum (sha256:…), title, user, osType, cpu and firmware. Your definition overrides an official image with the same name.`
+An image definition accepts these keys: url, checksumUrl or checksum (sha256:…), title, user, osType, cpu and firmware. A cloud image in your config file overrides an official image with the same name.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -12,7 +12,7 @@ export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'
   static override description = `By default, the command checks every template created by "template build". A template is rebuilt if a newer cloud image is available. Use --older-than to also rebuild templates past a certain age.
 
-The new template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old template. The old template is deleted, or renamed if linked clones still depend on it. If the rebuild fails, the old template stays unchanged.
+A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old template. After a rebuild, the old template is deleted, or renamed if linked clones still depend on it. If rebuilding a template fails, the old template stays unchanged.
 
 A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was cloned from another template.`
 
@@ -41,7 +41,9 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
 
   static override flags = {
     'older-than': durationFlag({description: 'Also rebuild templates older than this duration, e.g. 30d.'}),
-    'keep-old': Flags.boolean({description: 'Keep each old template and add its build date to its name.'}),
+    'keep-old': Flags.boolean({
+      description: 'After a rebuild, keep the old template and add its build date to its name.',
+    }),
     ...imageFileFlags,
     ...alwaysWaitFlags,
     ...dryRunFlag,

@@ -10,7 +10,7 @@ const Create = createOf(USER)
 
 export default class UserCreate extends Create {
   static override description =
-    'For users in the pve realm, the command prompts for a password. In scripts, use --password-file instead. A user in the pve realm cannot log in without a password.'
+    'For users in the pve realm, the command prompts for a password. In scripts, pass the password with --password-file. A user in the pve realm cannot log in without a password.'
   static override examples = [
     {
       description: 'Create a user with read-only access to the whole cluster',

@@ -3,7 +3,7 @@ import {GuestCloneCommand} from '../../../cli/create/clone-command.js'
 
 export default class VmClone extends GuestCloneCommand {
   static override summary = 'Clone a VM or template.'
-  static override description = `By default, the clone gets a full copy of the disks. The source VM can be running. When you clone a template, you can pass --linked to share its disks instead.
+  static override description = `By default, the clone gets a full copy of the disks. You can clone a VM while it is running. When you clone a template, you can pass --linked to share its disks instead.
 
 To clone a template and change its settings in one step, use "vm create".`
 

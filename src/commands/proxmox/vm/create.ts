@@ -8,7 +8,7 @@ export default class VmCreate extends GuestCreateCommand {
   static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
   static override description = `Choose one source for the VM: a TEMPLATE to clone, --iso for an installer, --image for a cloud image, or --empty for a blank disk. By default, the VM gets a free VMID and is placed on the node with the most free memory.
 
-A clone keeps the template's settings unless you override them. The --disk and --net flags add devices to the clone.
+A clone keeps the template's settings unless you override them. When you clone a template, --disk and --net add devices to those of the template.
 
 A VM that is not cloned gets defaults for modern Linux:
 - machine type q35 with 2 x86-64-v2-AES cores and 2 GiB of memory
@@ -17,13 +17,13 @@ A VM that is not cloned gets defaults for modern Linux:
 - a serial console, if you use --image
 - no guest agent, unless you pass --agent
 
-Windows VMs get different defaults, based on --os-type or the ISO file name. A Windows 11 VM gets UEFI, a TPM, 4 GiB of memory and a 64 GiB disk. If the node has virtio-win.iso, that driver ISO is attached as a second CD-ROM drive. Without the driver ISO, the VM gets disk and network hardware that Windows supports natively.
+Windows VMs get different hardware defaults than Linux VMs, based on --os-type or the ISO file name. A Windows 11 VM gets UEFI, a TPM, 4 GiB of memory and a 64 GiB disk. If the node has virtio-win.iso, a new Windows VM gets that driver ISO as a second CD-ROM drive. Without the VirtIO driver ISO, a Windows VM gets disk and network hardware that Windows supports natively.
 
-Settings are taken from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
+The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
 
   static override args = {
     name: Args.string({
-      description: 'Name of the new VM. Optional if the file passed with -f sets the name.',
+      description: 'Name of the new VM. The name is optional if the guest file passed with -f sets it.',
       required: false,
     }),
     template: Args.string({description: 'Name or VMID of the template to clone.', required: false}),

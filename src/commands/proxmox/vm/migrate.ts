@@ -2,7 +2,7 @@ import {GuestMigrateCommand, vmMigrateFlags} from '../../../cli/guest/migrate-co
 
 export default class VmMigrate extends GuestMigrateCommand {
   static override summary = 'Migrate VMs to another node.'
-  static override description = `Running VMs are live-migrated. If you do not name a target node, the command chooses one. Each VM is checked for migration blockers, such as local disks, before it moves.
+  static override description = `Running VMs are live-migrated. If you do not name a node to migrate to, the command chooses one. Each VM is checked for migration blockers, such as local disks, before it moves.
 
 For an HA-managed VM, the command waits until the VM is on the target node.`
   static override examples = [

@@ -4,7 +4,7 @@ export default class VmStats extends GuestStatsCommand {
   static override summary = 'Show the CPU, memory, disk and network usage of VMs.'
   static override description = `CPU and memory usage are current values. Disk and network rates are one-minute averages, and are not shown for stopped guests.
 
-Use --history or --since to see usage over time. A gap in the history means that no data was recorded.`
+Use --history or --since to see resource usage over time. A gap in the usage history means that no data was recorded.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --since day',

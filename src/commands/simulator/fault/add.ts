@@ -9,16 +9,16 @@ import {faultsOfInstance} from '../../../simulator/instance/instance.js'
 export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   static override args = {
     kind: Args.option({options: FAULT_KINDS})({
-      description: 'Type of fault.',
+      description: 'Type of fault to simulate.',
       ignoreStdin: true,
       required: true,
     }),
   }
   static override description = [
-    'Request faults (fail, drop, delay, truncate, answer) affect the next request that matches --method, --path and --node. To delay or repeat a fault, use --nth, --times or --always.',
-    'Task faults (task-fail, task-hang, task-warn) affect the first running task that matches --type, --vmid and --node. The worker-fail fault prevents a matching task from starting.',
-    'Cluster faults last until you clear them: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
-    'The faults tickets-expired, node-online and pvestatd-resume are one-time events.',
+    'Simulated request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat a simulated fault, use --nth, --times or --always.',
+    'Simulated task faults (task-fail, task-hang, task-warn) affect the first running task that matches --type, --vmid and --node. The simulated fault worker-fail prevents a matching Proxmox VE task from starting.',
+    'Simulated cluster faults last until you clear them: lock, agent-refusal, bad-update, storage-full, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
+    'The simulated faults tickets-expired, node-online and pvestatd-resume are one-time events.',
     'Stopping or resetting the simulator clears all faults.',
   ].join('\n\n')
   static override examples = [
@@ -34,41 +34,63 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   static override flags = {
     ...simulatorFlags,
     method: Flags.string({
-      description: 'Match requests with this HTTP method.',
+      description: 'Apply the simulated fault to requests with this HTTP method.',
       options: ['GET', 'POST', 'PUT', 'DELETE'],
     }),
     path: Flags.string({
       description:
-        'Match requests with this API path, without /api2/json. Use * for one path segment and ** for any number of segments.',
+        'Apply the simulated fault to requests with this API path, without /api2/json. In the API path, use * for one path segment and ** for any number of segments.',
       helpValue: 'PATTERN',
     }),
     node: Flags.string({
-      description: 'Node that the fault applies to.',
+      description: 'Node that the simulated fault applies to.',
       helpValue: 'NODE',
     }),
-    nth: countFlag({description: 'Trigger the fault first on the Nth matching request or task. Default: 1.'}),
-    every: countFlag({description: 'Affect every Nth matching request or task until the fault is cleared.'}),
+    nth: countFlag({description: 'Trigger the simulated fault first on the Nth matching request or task. Default: 1.'}),
+    every: countFlag({
+      description: 'Apply the simulated fault to every Nth matching request or task until the fault is cleared.',
+    }),
     times: countFlag({
-      description: 'Number of matching requests or tasks to affect. Default: 1.',
+      description: 'Number of requests or tasks that the simulated fault affects. Default: 1.',
       exclusive: ['always'],
     }),
-    always: Flags.boolean({description: 'Affect every matching request or task until the fault is cleared.'}),
-    status: countFlag({description: 'HTTP status code that a `fail` fault returns. Default: 500.', max: 599, min: 400}),
-    data: Flags.string({description: 'JSON data that an `answer` fault returns.', helpValue: 'JSON'}),
-    text: Flags.string({description: 'Error or warning message that the fault returns.', helpValue: 'TEXT'}),
+    always: Flags.boolean({
+      description: 'Apply the simulated fault to every matching request or task until the fault is cleared.',
+    }),
+    status: countFlag({
+      description: 'HTTP status code that the simulator returns for a `fail` fault. Default: 500.',
+      max: 599,
+      min: 400,
+    }),
+    data: Flags.string({
+      description: 'JSON data that the simulator returns as the API response for an `answer` fault.',
+      helpValue: 'JSON',
+    }),
+    text: Flags.string({description: 'Error or warning message that the simulated fault returns.', helpValue: 'TEXT'}),
     when: Flags.option({options: ['before', 'after'] as const})({
       description: 'Trigger the fault before or after the simulator processes the request. Default: before.',
     }),
-    seconds: durationFlag({description: 'Duration of a `delay` fault, in real time.'}),
-    type: Flags.string({description: 'Match tasks of this type, e.g. qmclone.', helpValue: 'TYPE'}),
-    vmid: countFlag({description: 'VMID of the guest that the fault applies to.', min: 100}),
-    lock: Flags.string({description: 'Type of lock to put on the guest. Default: backup.', helpValue: 'LOCK'}),
+    seconds: durationFlag({description: 'How long a simulated `delay` fault delays a request, in real time.'}),
+    type: Flags.string({
+      description: 'Apply the simulated fault to tasks of this type, e.g. qmclone.',
+      helpValue: 'TYPE',
+    }),
+    vmid: countFlag({description: 'VMID of the guest that the simulated fault applies to.', min: 100}),
+    lock: Flags.string({
+      description: 'Type of lock to put on the simulated guest. Default: backup.',
+      helpValue: 'LOCK',
+    }),
     command: Flags.string({
-      description: 'Guest agent command to refuse, e.g. exec or fsfreeze-freeze.',
+      description: 'Command that the simulated guest agent refuses, e.g. exec or fsfreeze-freeze.',
       helpValue: 'COMMAND',
     }),
-    storage: Flags.string({description: 'Storage that a `storage-full` fault fills up.', helpValue: 'STORAGE'}),
-    free: diskSizeFlag({description: 'Free space to leave on the storage. Default: 0.'}),
+    storage: Flags.string({
+      description: 'Simulated storage that a `storage-full` fault fills up.',
+      helpValue: 'STORAGE',
+    }),
+    free: diskSizeFlag({
+      description: 'Free space that a `storage-full` fault leaves on the simulated storage. Default: 0.',
+    }),
   }
   static override summary = 'Inject a fault into the simulator.'
 

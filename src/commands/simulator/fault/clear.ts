@@ -13,7 +13,7 @@ export default class SimulatorFaultClear extends SimulatorCommand<{readonly clea
     }),
   }
   static override description =
-    'Clearing a fault also undoes its effects: locks are removed, storage is freed and offline nodes come back online.'
+    'Clearing a simulated fault also undoes its effects: locks are removed, storage is freed and offline nodes come back online.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> f2']
   static override summary = 'Clear one fault or all faults.'
   static override flags = {...simulatorFlags, ...confirmFlags}

@@ -17,7 +17,7 @@ export default class SimulatorFaultList extends SimulatorCommand<FaultRow[]> {
   static override aliases = ['simulator:fault:ls']
   static override baseFlags = {...globalFlags, ...listFlags}
   static override description =
-    'An armed fault is waiting for a matching request or task. An active fault is affecting the cluster now. A spent fault has already occurred and will not occur again.'
+    'A simulated fault shown as armed is waiting for a matching request or task. A fault shown as active is affecting the simulated cluster now. A simulated fault shown as spent has already occurred and will not occur again.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --json']
   static override flags = simulatorFlags
   static override summary = 'List injected faults.'

@@ -10,7 +10,7 @@ export default class HaRuleCreate extends BaseCommand {
   static override summary = 'Create an HA placement rule.'
   static override description = [
     'An HA rule controls which nodes a set of guests runs on. Add the guests to HA first, with `homelab proxmox ha add`.',
-    'Before Proxmox VE 9, the rule is created as an HA group. The --together and --apart flags require Proxmox VE 9.',
+    'Before Proxmox VE 9, an HA rule is created as an HA group. The --together and --apart flags require Proxmox VE 9.',
   ].join('\n\n')
   static override strict = false
   static override examples = [
@@ -23,13 +23,18 @@ export default class HaRuleCreate extends BaseCommand {
   }
   static override flags = {
     nodes: Flags.string({
-      description: 'Preferred nodes and their priorities. HA uses the online node with the highest priority.',
+      description:
+        'Preferred nodes for the guests of the HA rule, and their priorities. HA uses the online node with the highest priority.',
       helpValue: 'NODE:N,…',
       ...ONE,
     }),
     strict: Flags.boolean({description: 'Run the guests only on the nodes listed in --nodes.', dependsOn: ['nodes']}),
-    together: Flags.boolean({description: 'Keep the guests on the same node. Requires Proxmox VE 9.'}),
-    apart: Flags.boolean({description: 'Keep the guests on different nodes. Requires Proxmox VE 9.'}),
+    together: Flags.boolean({
+      description: 'Keep the guests on the same node. This type of HA rule requires Proxmox VE 9.',
+    }),
+    apart: Flags.boolean({
+      description: 'Keep the guests on different nodes. This type of HA rule requires Proxmox VE 9.',
+    }),
     ...dryRunFlag,
   }
 

@@ -3,7 +3,7 @@ import {containerPlaceFlags, attachedDiskArgs, GuestDiskPlaceCommand} from '../.
 export default class LxcDiskAttach extends GuestDiskPlaceCommand {
   static override summary = 'Mount an existing volume in a container.'
   static override description =
-    'The volume must already belong to the container, such as a mount point that you detached earlier.'
+    'The volume to attach must already belong to the container, such as a mount point that you detached earlier.'
   static override hiddenAliases = ['proxmox:ct:disk:attach']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unused0 --mount /data',

@@ -3,7 +3,7 @@ import {GuestDiskDetachCommand} from '../../../../cli/device/disk-remove-command
 export default class LxcDiskDetach extends GuestDiskDetachCommand {
   static override summary = 'Detach a mount point from a container but keep its data.'
   static override description =
-    "The volume stays in the container's configuration as an unused disk (unusedN). You can attach, reassign or remove the volume later."
+    "A detached volume stays in the container's configuration as an unused disk (unusedN). You can attach, reassign or remove a detached volume later."
   static override hiddenAliases = ['proxmox:ct:disk:detach']
   static override examples = ['<%= config.bin %> <%= command.id %> dns mp0']
 }

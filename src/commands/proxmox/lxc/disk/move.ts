@@ -3,7 +3,7 @@ import {GuestDiskMoveCommand, moveFlags} from '../../../../cli/device/disk-chang
 export default class LxcDiskMove extends GuestDiskMoveCommand {
   static override summary = 'Move a container disk to another storage.'
   static override description =
-    'The container must be stopped. The original volume is kept as an unused disk unless you pass --delete-source.'
+    'The container must be stopped before you move its volume. After a disk is moved, the original volume is kept as an unused disk unless you pass --delete-source.'
   static override hiddenAliases = ['proxmox:ct:disk:move']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns rootfs nas',

@@ -2,7 +2,7 @@ import {GuestDiskRemoveCommand} from '../../../../cli/device/disk-remove-command
 
 export default class LxcDiskRemove extends GuestDiskRemoveCommand {
   static override summary = "Delete a container's mount point and its data."
-  static override description = 'Stop the container first, unless the volume is an unused disk.'
+  static override description = 'Stop the container before you remove a volume, unless the volume is an unused disk.'
   static override hiddenAliases = ['proxmox:ct:disk:remove']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unused0',

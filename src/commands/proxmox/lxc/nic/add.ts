@@ -2,7 +2,7 @@ import {GuestNicAddCommand} from '../../../../cli/device/nic-commands.js'
 
 export default class LxcNicAdd extends GuestNicAddCommand {
   static override summary = 'Add a network interface to a container.'
-  static override description = `A running container gets the new interface immediately.
+  static override description = `A running container gets the new network interface immediately.
 
 The NIC argument accepts these options: name, bridge, vlan, ip, gateway, ip6, gateway6, mac, firewall, rate (MB/s), mtu, trunks and link-down.`
   static override hiddenAliases = ['proxmox:ct:nic:add']

@@ -3,7 +3,7 @@ import {GuestNicSetCommand, containerNicFlags} from '../../../../cli/device/nic-
 export default class LxcNicSet extends GuestNicSetCommand {
   static override summary = "Update a container's network interface."
   static override description =
-    'Only the settings that you pass are changed. The interface keeps its MAC address unless you pass --mac.'
+    'Only the network interface settings that you pass are changed. The network interface keeps its MAC address unless you pass --mac.'
   static override hiddenAliases = ['proxmox:ct:nic:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns net0 --bridge vmbr1 --vlan 20',

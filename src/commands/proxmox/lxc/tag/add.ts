@@ -3,7 +3,7 @@ import {GuestTagCommand} from '../../../../cli/guest-config/tag-command.js'
 export default class LxcTagAdd extends GuestTagCommand {
   static override summary = 'Add tags to containers.'
   static override description =
-    'Existing tags are kept. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
+    'Adding tags keeps the existing tags of a guest. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
   static override hiddenAliases = ['proxmox:ct:tag:add']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns prod backup',

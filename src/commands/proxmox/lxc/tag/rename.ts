@@ -3,7 +3,7 @@ import {GuestTagCommand, tagRenameArgs} from '../../../../cli/guest-config/tag-c
 export default class LxcTagRename extends GuestTagCommand {
   static override summary = 'Rename a tag on all containers.'
   static override description =
-    'The tag is also renamed on templates. Use -l to rename the tag on only some guests. A guest that already has the new tag just loses the old one.'
+    'Renaming a tag also renames it on VM and container templates. Use -l to rename the tag on only some guests. When you rename a tag, a guest that already has the new tag only loses the old tag.'
   static override hiddenAliases = ['proxmox:ct:tag:rename']
   static override examples = [
     '<%= config.bin %> <%= command.id %> old new',

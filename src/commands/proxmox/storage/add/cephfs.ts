@@ -15,10 +15,10 @@ export default class StorageAddCephfs extends StorageAddCommand {
 
   static override flags = {
     'fs-name': textFlag("Name of the CephFS file system. Default: the Ceph cluster's default file system.", 'NAME'),
-    subdir: textFlag('Subdirectory of the file system to mount.', 'PATH'),
+    subdir: textFlag('Subdirectory of the CephFS file system to mount.', 'PATH'),
     monhost: textFlag('Monitor addresses of an external Ceph cluster.', 'HOST,HOST'),
     username: textFlag('Ceph user name. Default: admin.', 'NAME'),
-    fuse: Flags.boolean({description: 'Mount with FUSE instead of the kernel client.'}),
+    fuse: Flags.boolean({description: 'Mount CephFS with FUSE instead of the kernel client.'}),
     ...mountFlags,
     ...addFlags('cephfs'),
     ...keyringFlag,

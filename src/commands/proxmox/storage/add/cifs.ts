@@ -16,7 +16,7 @@ import type {StorageValues} from '../../../../domain/storage/new-storage.js'
 export default class StorageAddCifs extends StorageAddCommand {
   static override summary = 'Add an SMB/CIFS share as storage.'
   static override description =
-    'If you set --username, the command prompts for the password. In scripts, use --password-stdin or --password-file instead. Without --username, the nodes connect to the share anonymously.'
+    'If you set --username, the command prompts for the password of the SMB share. In scripts, pass the password with --password-stdin or --password-file. Without --username, the nodes connect to the share anonymously.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> media --server nas.lan --share media --content iso',
     'pass show nas | <%= config.bin %> <%= command.id %> media --server nas.lan --share pve --username pve --password-stdin --content backup',
@@ -24,14 +24,14 @@ export default class StorageAddCifs extends StorageAddCommand {
 
   static override flags = {
     server: Flags.string({description: 'Hostname or IP address of the server.', helpValue: 'HOST', required: true}),
-    share: Flags.string({description: 'Name of the share.', helpValue: 'NAME', required: true}),
+    share: Flags.string({description: 'Name of the SMB share.', helpValue: 'NAME', required: true}),
     username: textFlag('User name for the SMB share.', 'USER'),
     domain: Flags.string({
       description: 'Windows domain or workgroup of the user.',
       helpValue: 'DOMAIN',
       dependsOn: ['username'],
     }),
-    subdir: textFlag('Subdirectory of the share to mount.', 'PATH'),
+    subdir: textFlag('Subdirectory of the SMB share to mount.', 'PATH'),
     smbversion: Flags.string({
       description: 'SMB protocol version. Default: the newest version that both the node and the server support.',
       options: ['default', '2.0', '2.1', '3', '3.0', '3.11'],

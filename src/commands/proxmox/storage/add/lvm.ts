@@ -24,7 +24,7 @@ Pass --shared if several nodes can access the volume group, for example over iSC
       dependsOn: ['saferemove'],
     }),
     'saferemove-stepsize': Flags.string({
-      description: 'Step size in MiB for wiping deleted disks. Requires Proxmox VE 9.1 or later.',
+      description: 'Step size in MiB for wiping deleted disks. Setting the step size requires Proxmox VE 9.1 or later.',
       options: ['1', '2', '4', '8', '16', '32'],
       dependsOn: ['saferemove'],
     }),

@@ -8,7 +8,7 @@ import type {StorageValues} from '../../../../domain/storage/new-storage.js'
 
 export default class StorageAddPbs extends StorageAddCommand {
   static override summary = 'Add a Proxmox Backup Server datastore as storage.'
-  static override description = `The command prompts for the password or API token secret. In scripts, use --password-stdin or --password-file instead.
+  static override description = `The command prompts for the password or API token secret. In scripts, pass the password with --password-stdin or --password-file.
 
 The nodes verify the backup server by its certificate fingerprint. If you omit --fingerprint and this machine does not trust the certificate, the command shows the certificate and asks you to confirm it.`
   static override examples = [
@@ -18,8 +18,12 @@ The nodes verify the backup server by its certificate fingerprint. If you omit -
 
   static override flags = {
     server: Flags.string({description: 'Hostname or IP address of the server.', helpValue: 'HOST', required: true}),
-    datastore: Flags.string({description: 'Name of the datastore.', helpValue: 'NAME', required: true}),
-    namespace: textFlag('Namespace in the datastore.', 'NAME'),
+    datastore: Flags.string({
+      description: 'Name of the datastore on the Proxmox Backup Server.',
+      helpValue: 'NAME',
+      required: true,
+    }),
+    namespace: textFlag('Namespace in the Proxmox Backup Server datastore.', 'NAME'),
     port: countFlag({description: 'Port of the backup server. Default: 8007.', max: 65535}),
     username: textFlag('User or API token for the backup server. Default: root@pam.', 'USER@REALM[!TOKEN]'),
     fingerprint: Flags.string({
@@ -29,15 +33,15 @@ The nodes verify the backup server by its certificate fingerprint. If you omit -
     }),
     'trusted-certificate': Flags.boolean({
       description:
-        "Do not pin a fingerprint. Use this flag if the nodes already trust the backup server's certificate.",
+        "Do not pin the certificate fingerprint of the backup server. Use --trusted-certificate if the nodes already trust the backup server's certificate.",
     }),
     'encryption-key-file': textFlag(
-      'Encrypt backups with the key in this file. Keep a copy of the key, because you cannot restore the backups without it.',
+      'Encrypt backups with the key in this file. Keep a copy of the encryption key, because you cannot restore the backups without it.',
       'FILE',
     ),
     'master-pubkey-file': Flags.string({
       description:
-        'File with a public master key (PEM). Each backup then includes a copy of the encryption key that the master key can recover.',
+        'File with a public master key (PEM). With a master key, each backup includes a copy of its encryption key, which the private master key can recover.',
       helpValue: 'FILE',
       dependsOn: ['encryption-key-file'],
     }),

@@ -6,7 +6,8 @@ import type {AgentService} from '../../../../services/shell/agent.js'
 
 export default class VmAgentFstrim extends VmAgentCommand {
   static override summary = "Trim a VM's file systems to release unused space."
-  static override description = 'The storage reclaims the space only for disks that have the "discard" option enabled.'
+  static override description =
+    'After a trim, the storage reclaims unused space only for disks that have the "discard" option enabled.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --json',

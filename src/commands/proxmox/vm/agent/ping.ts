@@ -5,7 +5,7 @@ import type {AgentService} from '../../../../services/shell/agent.js'
 export default class VmAgentPing extends VmAgentCommand {
   static override summary = "Check whether a VM's guest agent responds."
   static override description =
-    'The exit code is 0 if the guest agent responds, and 6 if it does not. The error message tells you whether the agent is disabled, the VM is stopped, or the agent did not reply.'
+    'The exit code is 0 if the guest agent responds, and 6 if it does not. If the guest agent ping fails, the error tells you whether the agent is disabled, the VM is stopped, or the agent did not reply.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --json',

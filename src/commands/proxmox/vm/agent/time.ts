@@ -4,7 +4,8 @@ import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmAgentTime extends VmAgentQuestionCommand<'get-time'> {
   static override summary = "Show a VM's clock and its offset from this machine's clock."
-  static override description = "The offset is approximate because it includes the request's latency."
+  static override description =
+    "The reported offset of the VM's clock is approximate, because it includes the latency of the API request."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --jq .aheadSeconds',

@@ -8,7 +8,7 @@ const PARTS = ['user', 'network', 'meta'] as const
 export default class VmCloudinitDump extends BaseCommand {
   static override summary = 'Print the cloud-init data that Proxmox VE generates for a VM.'
   static override description =
-    'The output does not include custom files set with --cicustom. Passwords are shown as hashes.'
+    'The printed cloud-init data does not include custom files set with --cicustom. Cloud-init passwords are shown as hashes.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web user',
     '<%= config.bin %> <%= command.id %> web network > network-config.yml',

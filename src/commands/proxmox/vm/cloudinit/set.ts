@@ -10,9 +10,9 @@ type SetFlags = AccessFlags & GuestActionFlags
 
 export default class VmCloudinitSet extends GuestActionCommand<SetFlags, ConfigChange, ConfigPreview> {
   static override summary = 'Set the cloud-init user, SSH keys, password or network of VMs.'
-  static override description = `Only the settings that you pass are changed. The --ssh-key flag replaces all existing keys. If you change the IP address, the gateway is kept as long as it is in the new subnet.
+  static override description = `Only the settings that you pass are changed. The --ssh-key flag replaces all SSH keys in the cloud-init settings. If you change the IP address, the gateway is kept as long as it is in the new subnet.
 
-For a running VM, run "vm cloudinit regenerate" afterwards. Most guests apply cloud-init settings only at boot.`
+After changing the cloud-init settings of a running VM, run "vm cloudinit regenerate". Most guests apply cloud-init settings only at boot.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web --user admin --ssh-key ~/.ssh/id_ed25519.pub',
     '<%= config.bin %> <%= command.id %> web --ip 192.0.2.5/24 --gateway 192.0.2.1 --dns 192.0.2.53 --search lab.example',

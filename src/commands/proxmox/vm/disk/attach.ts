@@ -3,7 +3,7 @@ import {attachedDiskArgs, GuestDiskPlaceCommand, vmPlaceFlags} from '../../../..
 export default class VmDiskAttach extends GuestDiskPlaceCommand {
   static override summary = 'Attach an existing volume or an ISO image to a VM.'
   static override description =
-    'A disk volume must already belong to the VM, such as a disk that you detached earlier. An ISO image is attached as a CD-ROM drive.'
+    'The volume to attach must already belong to the VM, such as a disk that you detached earlier. An ISO image is attached as a CD-ROM drive.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web unused0',
     '<%= config.bin %> <%= command.id %> web local-lvm:vm-101-disk-1,ssd --slot scsi2',

@@ -6,7 +6,7 @@ import {overcommitFlag} from '../../../../cli/placement-flags.js'
 
 export default class VmDiskImport extends GuestDiskPlaceCommand {
   static override summary = 'Import a disk image into a VM.'
-  static override description = `The command copies a volume into a new disk and does not need SSH. The source can be another guest disk, a cloud image or a disk inside an OVA.
+  static override description = `The command copies a volume into a new VM disk and does not need SSH. The volume to import can be another guest disk, a cloud image or a disk inside an OVA.
 
 Cloud images and OVAs must be on a storage with the "import" content type, which requires Proxmox VE 8.2 or later.`
   static override examples = [

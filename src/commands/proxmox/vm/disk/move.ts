@@ -4,7 +4,7 @@ import {GuestDiskMoveCommand, moveFlags} from '../../../../cli/device/disk-chang
 export default class VmDiskMove extends GuestDiskMoveCommand {
   static override summary = 'Move a VM disk to another storage or convert its format.'
   static override description =
-    'You can move a disk while the VM is running. The original volume is kept as an unused disk unless you pass --delete-source.'
+    'You can move a disk while the VM is running. After a disk is moved, the original volume is kept as an unused disk unless you pass --delete-source.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web scsi0 nas',
     '<%= config.bin %> <%= command.id %> web scsi0 nas --delete-source --format qcow2',

@@ -5,9 +5,9 @@ import type {Guest} from '../../../../domain/guest.js'
 
 export default class VmFilePull extends GuestFilePullCommand {
   static override summary = 'Copy a file from a VM through its guest agent.'
-  static override description = `Proxmox VE limits the file size to 16 MiB. An interrupted copy leaves no partial local file.
+  static override description = `Proxmox VE limits files copied from a VM to 16 MiB. An interrupted copy leaves no partial local file.
 
-To copy a larger file, use scp:
+To copy a file larger than 16 MiB, use scp:
 
 scp "$(homelab proxmox vm ip NAME)":FILE .`
   static override examples = [

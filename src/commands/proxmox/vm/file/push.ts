@@ -6,9 +6,9 @@ import {MAX_PUSH_BYTES, GuestFileService} from '../../../../services/shell/files
 
 export default class VmFilePush extends GuestFilePushCommand {
   static override summary = 'Copy a file to a VM through its guest agent.'
-  static override description = `The maximum file size is 16 MiB, and copying takes about one second per MiB. For files over 42 KiB, the VM needs /bin/sh, base64 and sha256sum. If the destination file exists, it keeps its owner and permissions.
+  static override description = `Files copied to a VM are limited to 16 MiB, and copying takes about one second per MiB. To receive files over 42 KiB, the VM needs /bin/sh, base64 and sha256sum. If the destination file exists, it keeps its owner and permissions.
 
-To copy a larger file, use scp:
+To copy a file larger than 16 MiB, use scp:
 
 scp FILE "$(homelab proxmox vm ip NAME)":`
   static override examples = [

@@ -2,7 +2,7 @@ import {GuestNicAddCommand} from '../../../../cli/device/nic-commands.js'
 
 export default class VmNicAdd extends GuestNicAddCommand {
   static override summary = 'Add a network interface to a VM.'
-  static override description = `A running VM gets the new interface immediately.
+  static override description = `A running VM gets the new network interface immediately.
 
 The NIC argument accepts these options: bridge, vlan, model, mac, firewall, rate (MB/s), mtu, queues, trunks and link-down.`
   static override examples = [

@@ -3,7 +3,7 @@ import {GuestTagCommand} from '../../../../cli/guest-config/tag-command.js'
 export default class VmTagAdd extends GuestTagCommand {
   static override summary = 'Add tags to VMs.'
   static override description =
-    'Existing tags are kept. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
+    'Adding tags keeps the existing tags of a guest. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web prod backup',
     '<%= config.bin %> <%= command.id %> -l pool=lab backup',

@@ -6,7 +6,7 @@ import {BACKUP_MODES, MAIL_OCCASIONS, NOTIFICATION_MODES, UNSETTABLE, type Unset
 import type {Failure} from '../../domain/failure.js'
 import type {JobRequest} from '../../services/job/request.js'
 import {choicesFlag, bandwidthFlag, textFlag} from '../flags.js'
-import {keepFlags, retentionOf} from '../keep-flags.js'
+import {keepFlags, retentionOf} from '../storage/keep-flags.js'
 import type {FlagValues} from '../list-command.js'
 
 /** `web,db` */

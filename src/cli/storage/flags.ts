@@ -5,7 +5,7 @@ import {formatRetention} from '../../domain/backup/retention.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {storageTypeOf, type StorageTypeName} from '../../domain/storage/types.js'
 import {countFlag, dryRunFlag, parallelFlags, textFlag} from '../flags.js'
-import {keepFlags, retentionOf, type KeepFlagValues} from '../keep-flags.js'
+import {keepFlags, retentionOf, type KeepFlagValues} from './keep-flags.js'
 
 const flag = (description: string) => Flags.boolean({description})
 const openFlag = (description: string) => Flags.boolean({description, allowNo: true})

@@ -15,7 +15,18 @@ const facts = (of: object): string =>
     .filter(
       ([key, value]) =>
         typeof value !== 'function' &&
-        !['description', 'example', 'flag', 'loss', 'noun', 'plural', 'sample', 'title'].includes(key),
+        ![
+          'about',
+          'description',
+          'example',
+          'flag',
+          'idDescription',
+          'loss',
+          'noun',
+          'plural',
+          'sample',
+          'title',
+        ].includes(key),
     )
     .map(([key, value]) => `${key}=${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
     .join(' ')

@@ -9,7 +9,7 @@ import {
   alwaysWaitFlags,
   warningsFlag,
 } from '../../../cli/flags.js'
-import {keepFlags, retentionOf} from '../../../cli/keep-flags.js'
+import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {carryOutAll} from '../../../cli/change.js'
 import {defined} from '../../../domain/defined.js'

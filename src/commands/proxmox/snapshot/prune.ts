@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
 import {durationFlag, textFlag} from '../../../cli/flags.js'
 import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../../../cli/guest/action-command.js'
-import {keepFlags, retentionOf, type KeepFlagValues} from '../../../cli/keep-flags.js'
+import {keepFlags, retentionOf, type KeepFlagValues} from '../../../cli/storage/keep-flags.js'
 import {localZone} from '../../../cli/process/environment.js'
 import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'

@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
-import type {Failure} from '../domain/failure.js'
-import {checkRetention, KEEP_RULES, parseRetention, type Retention} from '../domain/backup/retention.js'
-import {countFlag, parsedBy} from './flags.js'
+import type {Failure} from '../../domain/failure.js'
+import {checkRetention, KEEP_RULES, parseRetention, type Retention} from '../../domain/backup/retention.js'
+import {countFlag, parsedBy} from '../flags.js'
 import {Flags} from '@oclif/core'
 
 const KEEPS = {

@@ -103,7 +103,7 @@ const ROUTES = [
     route: 'GET, POST /push/:secret',
     summary: 'Reports success to the `push` health check of a service.',
     details: [
-      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard page of a service shows the URL for its `push` health check. The daemon responds to a push URL with the text `ok`, or with status 404 if the secret is wrong.',
+      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard page of a service shows the URL for its `push` health check. When a script reports in by requesting its push URL, the daemon answers `ok`. The daemon answers an incorrect push URL with status 404.',
     ],
   },
   {

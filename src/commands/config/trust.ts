@@ -4,7 +4,7 @@ import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import {confirmFlags} from '../../cli/flags.js'
 
 export default class ConfigTrust extends ConfigurationCommand {
-  static override summary = 'Trust the project file in the current folder.'
+  static override summary = 'Approve the homelab.yaml project file in the current folder.'
   static override description = [
     'A project file is a .homelab.yaml or homelab.yaml in the current folder or a parent folder. Any project file can select one of your contexts, set defaults and define machine classes.',
     'Contexts, credentials, commands, SSH settings and images in a project file are ignored until you trust the file. Whenever the project file changes, you must run `homelab config trust` again.',
@@ -20,7 +20,10 @@ export default class ConfigTrust extends ConfigurationCommand {
   }
   static override flags = {
     ...confirmFlags,
-    revoke: Flags.boolean({description: 'Stop trusting the project file or autopilot config file.'}),
+    revoke: Flags.boolean({
+      description:
+        'Withdraw your approval of a config file, so that its servers, credentials and commands are ignored again.',
+    }),
   }
 
   override async run() {

@@ -93,9 +93,9 @@ const context = z.strictObject({
   ),
   caFile: optional(
     text,
-    'PEM file with the certificate authority of the cluster. A context cannot have both `caFile` and `fingerprint`.',
+    'PEM file with the certificate authority of the cluster. Set either `caFile` or `fingerprint` for a cluster, not both.',
   ),
-  token: optional(token, 'API token to log in with. A context cannot have both `token` and `user`.'),
+  token: optional(token, 'API token to log in with. Log in to a cluster with either `token` or `user`, not both.'),
   user: optional(
     text,
     'User to log in with, including the realm, such as `root@pam`. homelab prompts for the password unless you set one of the password keys.',
@@ -106,7 +106,7 @@ const context = z.strictObject({
   passwordCommand: optional(words, 'Command that prints the password of `user`.'),
   defaults: optional(
     defaults,
-    'Default settings for new guests in this cluster. The `defaults` of a context override the top-level `defaults`.',
+    'Default settings for new guests in this cluster. The `defaults` for a specific cluster override the top-level `defaults`.',
   ),
   nodes: optional(nodes, 'Default settings for new guests on individual nodes of this cluster, by node name.'),
   placement: optional(z.strictObject(placement), 'Limits that apply when homelab chooses a node for a guest.'),

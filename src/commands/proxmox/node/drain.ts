@@ -13,9 +13,9 @@ export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
   static override description = [
     'Draining a node live-migrates its running VMs, and its running containers are restarted on their new nodes. Stopped guests stay on a drained node unless you use --with-stopped. Templates always stay on a drained node. To move the guests back to a drained node, use `homelab proxmox node return`.',
-    'Before draining a node, the command plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the migration plan and asks for confirmation. If a running guest cannot be migrated, the drain moves no guests unless you set --blocked.',
-    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access to the node, the drain migrates HA guests like other guests. A drain without SSH access cannot move a guest that an HA rule would send straight back to the node.',
-    'The migration plan is checked again before each guest moves. If the migration plan is no longer valid, the node drain stops with exit code 8. If the state of a guest is unknown, the drain stops with exit code 12. To resume an interrupted node drain, run the same command again.',
+    'Before draining a node, the command plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, the command shows the migration plan and asks for confirmation. If a running guest cannot be migrated, `node drain` moves no guests unless you set --blocked.',
+    'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access to the node, `node drain` skips maintenance mode and migrates HA guests one by one. A drain without SSH access cannot move a guest that an HA rule would send straight back to the node.',
+    'The migration plan is checked again before each guest moves. If the migration plan is no longer valid, the node drain stops with exit code 8. If the state of a guest is unknown, `node drain` stops with exit code 12. To resume an interrupted node drain, run the same command again.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',

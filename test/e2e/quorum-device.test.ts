@@ -31,10 +31,7 @@ for (const pveVersion of RELEASES) {
       cluster = await startCluster({pveVersion, fixture})
     }
     const status = async () => (await cluster.run(['proxmox', 'cluster', 'status', '--json'])).json()
-    const off = (node: string) =>
-      cluster.run(['proxmox', 'node', 'shutdown', node, '--no-wait', '--yes', '--json'], {
-        env: {HOMELAB_STATE_DIR: '/nonexistent'},
-      })
+    const off = (node: string) => cluster.run(['proxmox', 'node', 'shutdown', node, '--no-wait', '--yes', '--json'])
 
     it('counts as one vote that splits a tie', async () => {
       await start(pair)

@@ -211,6 +211,9 @@ describe('autopilot serve', () => {
 })
 
 describe('autopilot install', () => {
+  // Any user but root, who would get a system unit. The config file must belong to this user or to root.
+  const uid = process.getuid!() || 1000
+
   it('starts the service if it is asked to', async () => {
     const home = new ConfigFolder()
     home.write('homelab-autopilot.yaml', 'services: []')
@@ -222,7 +225,7 @@ describe('autopilot install', () => {
 
     try {
       const env = {XDG_CONFIG_HOME: home.path, PATH: `${home.path}/bin:${process.env['PATH']}`}
-      const options = {configDir: home.path, env, runtime: {uid: 1000}}
+      const options = {configDir: home.path, env, runtime: {uid}}
       const {exitCode, stdout} = await runCommand(['autopilot', 'install', '--start'], options)
       expect(exitCode, stdout).to.equal(0)
       expect(stdout).to.contain('homelab-autopilot.service written and started').and.to.contain('http://127.0.0.1:8417')
@@ -250,7 +253,7 @@ describe('autopilot install', () => {
       const refusal = 'echo "Could not enable linger: Access denied" >&2; exit 1'
       home.write('bin/loginctl', `#!/bin/sh\n[ $1 = show-user ] && exec echo Linger=${linger}\n${refusal}\n`, 0o755)
       const env = {XDG_CONFIG_HOME: home.path, PATH: `${home.path}/bin:${process.env['PATH']}`, USER: 'ann'}
-      const options = {configDir: home.path, env, runtime: {uid: 1000}}
+      const options = {configDir: home.path, env, runtime: {uid}}
       const {exitCode, stderr, stdout} = await runCommand(['autopilot', 'install', '--start'], options)
       home.remove()
       expect(exitCode).to.equal(code)
@@ -266,7 +269,7 @@ describe('autopilot install', () => {
     fs.chmodSync(path.join(home.path, 'bin/systemctl'), 0o755)
     const env = {XDG_CONFIG_HOME: home.path, PATH: `${home.path}/bin:${process.env['PATH']}`}
     const argv = ['autopilot', 'install', '--start', '--json']
-    const {exitCode, json} = await runCommand(argv, {configDir: home.path, env, runtime: {uid: 1000}})
+    const {exitCode, json} = await runCommand(argv, {configDir: home.path, env, runtime: {uid}})
     const isWritten = fs.existsSync(path.join(home.path, 'systemd'))
     home.remove()
     expect([exitCode, json().error.hint, isWritten]).to.deep.equal([8, 'homelab autopilot serve', false])
@@ -276,7 +279,7 @@ describe('autopilot install', () => {
     const home = new ConfigFolder()
     home.write('homelab-autopilot.yaml', 'services: []')
     const install = async () => {
-      const options = {configDir: home.path, env: {XDG_CONFIG_HOME: home.path, PATH: '/opt/eve'}, runtime: {uid: 1000}}
+      const options = {configDir: home.path, env: {XDG_CONFIG_HOME: home.path, PATH: '/opt/eve'}, runtime: {uid}}
       return (await runCommand(['autopilot', 'install', '--json'], options)).exitCode
     }
     try {

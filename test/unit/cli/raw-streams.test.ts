@@ -46,7 +46,8 @@ describe('the streams of a console', () => {
   })
 
   it('bring the next piece once the last one is dealt with, and then the end', async () => {
-    const input = new PassThrough()
+    // Node 24 ignores pause() on a destroyed stream.
+    const input = new PassThrough({autoDestroy: false})
     await withStreams({stdin: input}, async () => {
       const taken: (string | undefined)[] = []
       const settle: (() => void)[] = []

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import sinon from 'sinon'
 
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {approve, isApproved} from '../../../src/config/project-approval.js'
@@ -8,11 +9,12 @@ import {resolveSecret} from '../../../src/config/resolve-secret.js'
 import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
+import {stubForeignOwner} from '../../helpers/foreign-owner.js'
 
 /** What another user may do to a file or its folder. */
 const TROUBLES: Readonly<Record<string, (path: string) => void>> = {
   'is writable by others': (target) => fs.chmodSync(target, fs.statSync(target).mode | 0o022),
-  'belongs to another user': (target) => fs.chownSync(target, 12_345, 12_345),
+  'belongs to another user': stubForeignOwner,
 }
 
 /** Writes a file that commands and credentials depend on; the function says whether it is believed. */
@@ -62,7 +64,10 @@ describe('files that decide which commands run and where credentials go', () => 
   beforeEach(() => {
     folder = new ConfigFolder()
   })
-  afterEach(() => folder.remove())
+  afterEach(() => {
+    sinon.restore()
+    folder.remove()
+  })
 
   for (const [what, write] of Object.entries(FILES)) {
     for (const [trouble, cause] of Object.entries(TROUBLES)) {

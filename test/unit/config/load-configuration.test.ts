@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import sinon from 'sinon'
 
 import {setCurrentContext} from '../../../src/config/contexts.js'
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
@@ -8,6 +9,7 @@ import {stateFolder} from '../../../src/config/locations.js'
 import {resolveContext} from '../../../src/config/resolve-context.js'
 import {approve} from '../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
+import {stubForeignOwner} from '../../helpers/foreign-owner.js'
 
 const USER = `currentContext: lab
 contexts:
@@ -21,7 +23,10 @@ describe('loading the configuration', () => {
   beforeEach(() => {
     folder = new ConfigFolder()
   })
-  afterEach(() => folder.remove())
+  afterEach(() => {
+    sinon.restore()
+    folder.remove()
+  })
 
   const cacheFile = () => path.join(folder.path, 'state', 'configuration.json')
 
@@ -105,7 +110,7 @@ describe('loading the configuration', () => {
     const file = folder.write('config.yaml', USER, 0o666)
     expect((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().hint).to.equal(`chmod go-w ${file}`)
     folder.write('config.yaml', USER)
-    fs.chownSync(file, 12_345, 12_345)
+    stubForeignOwner(file)
     const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()
     expect(failed.message).to.include('belongs to another user')
     // Who owns it may have planted it.
@@ -219,7 +224,7 @@ contexts:
     })
 
     it('reads one of another user, which can do no harm', async () => {
-      fs.chownSync(project, 12_345, 12_345)
+      stubForeignOwner(project)
       expect((await load()).machineClasses.tiny).to.deep.equal({cores: 1})
     })
   })

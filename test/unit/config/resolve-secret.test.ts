@@ -59,8 +59,8 @@ describe('resolving a secret', () => {
   })
 
   it('says which file is missing, and which is empty', async () => {
-    expect((await failure({kind: 'file', path: '/nonexistent/s'})).message).to.equal(
-      'secret file /nonexistent/s does not exist',
+    expect((await failure({kind: 'file', path: `${folder.path}/missing`})).message).to.equal(
+      `secret file ${folder.path}/missing does not exist`,
     )
     expect((await failure({kind: 'file', path: folder.write('s', '\nx')})).message).to.include('no secret in')
   })
@@ -85,11 +85,9 @@ describe('resolving a secret', () => {
   it('gives a command no stdin to wait at, and ends it when it takes too long', async () => {
     expect(await reveal(node('process.stdin.on("end", () => console.log("ended")).resume()'))).to.equal('ended')
     const pidFile = `${folder.path}/pid`
-    const failed = await failure(
-      node(`require("fs").writeFileSync(${JSON.stringify(pidFile)}, String(process.pid)); setInterval(() => {}, 1000)`),
-      {commandTimeoutMs: 700},
-    )
-    expect(failed.message).to.include('timed out after 0.7 s')
+    const argv = ['sh', '-c', 'echo $$ >"$0"; exec sleep 600', pidFile]
+    const failed = await failure({kind: 'command', argv}, {commandTimeoutMs: 2000})
+    expect(failed.message).to.include('timed out after 2 s')
     const pid = Number(fs.readFileSync(pidFile, 'utf8'))
     expect(() => process.kill(pid, 0)).to.throw('ESRCH')
   })

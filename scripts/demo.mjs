@@ -199,10 +199,12 @@ async function withoutDisk(work) {
 }
 
 function damageNewest(archives) {
+  // File names do not order two backups that were made in the same second.
+  const modified = (name) => fs.statSync(join(archives, name)).mtimeMs
   const newest = fs
     .readdirSync(archives)
     .filter((name) => name.endsWith('.tar.gz'))
-    .sort()
+    .sort((a, b) => modified(a) - modified(b))
     .at(-1)
   const file = fs.openSync(join(archives, newest), 'r+')
   fs.writeSync(file, 'damaged', 100)

@@ -79,10 +79,14 @@ const TOPICS = [
 ]
 
 /** The folders of the autopilot. A file imports its own room and those before it. */
-const ROOMS = [
-  ...['programs', 'settings', 'state', 'channels', 'checks', 'updates', 'services', 'monitoring', 'runs', 'backup'],
-  ...['copies', 'restore-tests', 'drills', 'nodes', 'estimate', 'hosts', 'file', 'daemon', 'dashboard', 'cli'],
-]
+const ROOMS = (
+  'programs settings state channels catalog checks updates sources hypervisors services monitoring runs jobs browse destinations ' +
+  'recovery restore-tests drills nodes estimate hosts file daemon dashboard cli'
+).split(' ')
+
+/** The backup core uses sources and destinations only through the interfaces in catalog/. */
+const CORE = ['catalog', 'jobs']
+const DRIVERS = ['sources', 'hypervisors', 'services', 'destinations']
 
 const inside = (folders) => ({file: {path: folders.map((folder) => `src/${folder}/**`)}})
 
@@ -125,6 +129,7 @@ const FOLDERS = {
 
 /** Rooms of the autopilot that import more, or less, of the client than the others. */
 const ROOM_RULES = {
+  catalog: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The catalog uses only the state database.')]},
   cli: {imports: ['cli', 'config', ...LAYERS.autopilot.imports], not: [slow, client]},
   dashboard: {imports: ['domain'], not: LAYERS.autopilot.not},
   file: {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not},
@@ -139,10 +144,12 @@ const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) =>
     importsOf(layer, rules),
     ...folders.map((folder, at) => {
       const own = layer === 'autopilot' ? ROOM_RULES[folder] : undefined
+      const isCore = layer === 'autopilot' && CORE.includes(folder)
+      const forbidden = [...folders.slice(at + 1), ...(isCore ? DRIVERS : [])]
       return importsOf(
         `${layer}/${folder}`,
         own === undefined ? rules : {...own, imports: [layer, ...own.imports]},
-        folders.slice(at + 1).map((later) => `${layer}/${later}`),
+        forbidden.map((other) => `${layer}/${other}`),
       )
     }),
   ]

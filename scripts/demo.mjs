@@ -2,8 +2,8 @@
  * The main jobs on a simulated three-node cluster, over real HTTPS. Leaves nothing behind.
  *
  *     node scripts/demo.mjs            create a VM and look at it
- *     node scripts/demo.mjs autopilot  back up a VM, a container and a folder, notice a missing disk, find a damaged backup, restore, get a mail, open the dashboard,
- *                                      lose the computer, and restore from a copy elsewhere
+ *     node scripts/demo.mjs autopilot  back up a VM, a container and a folder, notice a missing disk, get deleted files back from a held backup,
+ *                                      find a damaged backup, restore, get a mail, open the dashboard, lose the computer, and restore from a copy elsewhere
  */
 import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import {once} from 'node:events'
@@ -38,6 +38,7 @@ const demos = {
       await homelab('autopilot backup run db dns photos')
       await withoutDisk(() => homelab('autopilot backup run photos', [10]))
       await homelab('autopilot backup run photos')
+      await recoverDeletedFiles()
       damageNewest(join(folder, 'backups/photos'))
       await homelab('autopilot backup verify db dns photos', [10])
       await homelab('autopilot status', [10])
@@ -45,6 +46,9 @@ const demos = {
       show('restored files', fs.readdirSync(join(folder, 'restored'), {recursive: true}).at(-1))
       if (mailbox.mails.length === 0) throw new Error('no mail arrived')
       show('mail that arrived', mailbox.mails.at(-1))
+      show('the disk was checked', 'A damaged backup stays a problem until it is acknowledged:')
+      const {findings} = json('autopilot status').find(({name}) => name === 'photos')
+      await homelab(`autopilot ack ${findings.map(({id}) => id).join(' ')}`)
       await copies()
       await dashboard()
     } finally {
@@ -70,6 +74,11 @@ try {
 function homelab(line, accepted, options) {
   process.stdout.write(`\n$ homelab ${line}\n`)
   return run(program, [...programArgs, ...line.split(' ')], accepted, options)
+}
+
+/** Returns the JSON output of a command, whatever its exit code is. */
+function json(line) {
+  return JSON.parse(spawnSync(program, [...programArgs, ...line.split(' '), '--json'], {env}).stdout)
 }
 
 /** Copies the photos to a disk and to an S3 server, loses the computer with its disks, and starts from nothing. */
@@ -172,6 +181,8 @@ function addFolderAndMail(port) {
   const photos = join(folder, 'photos')
   fs.mkdirSync(photos)
   fs.writeFileSync(join(photos, 'cat.jpg'), 'meow'.repeat(10_000))
+  fs.mkdirSync(join(photos, 'trip'))
+  for (let day = 1; day <= 12; day++) fs.writeFileSync(join(photos, `trip/day-${day}.jpg`), `day ${day}`.repeat(100))
   const file = join(folder, 'homelab-autopilot.yaml')
   const mail = `{type: email, smtp_host: 127.0.0.1, smtp_port: ${port}, from: lab@example.org, to: me@example.org}`
   const text = fs
@@ -190,12 +201,26 @@ async function withoutDisk(work) {
   fs.mkdirSync(photos)
   show(
     'the disk with the photos is not mounted',
-    'Its folder is empty. An empty backup must not take the place of a good one:',
+    'Its folder is empty. The autopilot reports a problem, and holds the last good backup:',
   )
   await work()
   fs.rmdirSync(photos)
   fs.renameSync(disk, photos)
   show('the disk is mounted again', 'The next backup has the photos:')
+}
+
+/** Deletes a folder, and restores it from the backup that the notice holds. */
+async function recoverDeletedFiles() {
+  const trip = join(folder, 'photos/trip')
+  fs.rmSync(trip, {recursive: true})
+  show('someone deletes the photos of a trip', 'The next backup opens a notice, and holds the backup from before:')
+  await homelab('autopilot backup run photos')
+  await homelab('autopilot backup list photos')
+  const held = json('autopilot backup list photos').find(({heldBy = []}) => heldBy.some((id) => id !== 'baseline'))
+  if (held === undefined) throw new Error('no backup is held')
+  await homelab(`autopilot backup restore photos --backup ${held.id} --path ${trip} --to ${join(folder, 'photos')}`)
+  show(`${fs.readdirSync(trip).length} photos are back`, 'The next backup closes the notice:')
+  await homelab('autopilot backup run photos')
 }
 
 function damageNewest(archives) {

@@ -3,22 +3,28 @@ import type {Failure} from '../domain/failure.js'
 import type {SshSettings} from '../domain/shell/ssh-command.js'
 import type {Pve, Timing} from '../repositories/pve.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
+import type {Catalog} from './catalog/catalog.js'
+import type {Drivers} from './catalog/source.js'
 import type {Programs} from './programs/program.js'
 import type {AutopilotSettings} from './settings/settings.js'
 import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
 
-/**
- * How to treat the backup folder: `read` never creates it, `create` does so for the first backup, and `accept` also starts again
- * in an empty folder although another one was used before. `accept-copies` does that only in further places.
- */
-export type FolderUse = 'accept' | 'accept-copies' | 'create' | 'read'
+/** `read` never creates a backup folder or the signing key. `create` does so for the first backup. */
+export type FolderUse = 'create' | 'read'
 
 /** Everything that an `Autopilot` works with. */
 export interface Installation {
   readonly settings: AutopilotSettings
   readonly state: AutopilotState
   readonly health: HealthRecords
+  readonly catalog: Catalog
+  /** Creates the sources and destinations. Each `Autopilot` instance has its own. */
+  readonly drivers: new (autopilot: Autopilot) => Drivers
+  /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
+  readonly cacheFolder?: string
+  /** The `--file` for commands in alerts. Absent if the config file is at a default path. */
+  readonly customFile?: string
   readonly programs: Programs
   /** Variables for restic alone: the logins of storages in the cloud. */
   readonly storageVariables?: Readonly<Record<string, string>>
@@ -64,6 +70,14 @@ export class Autopilot {
 
   get health(): HealthRecords {
     return this.installation.health
+  }
+
+  get catalog(): Catalog {
+    return this.installation.catalog
+  }
+
+  get drivers(): Drivers {
+    return this.part(this.installation.drivers)
   }
 
   get programs(): Programs {

@@ -36,9 +36,9 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   'tag:set': ['new'],
 }
 
-/** Commands whose words belong to one thing, and those that transcripts show, because they need more than a cluster. */
+/** Commands whose words belong to one thing, and those that other tests cover, because they need more than a cluster. */
 const OTHERS =
-  /^proxmox:((vm|lxc):ssh|ha:rule:create|job:(create|set)|pool:(add|remove)|storage:set)$|^autopilot:(restore-test|upgrade-nodes)$/
+  /^proxmox:((vm|lxc):ssh|ha:rule:create|job:(create|set)|pool:(add|remove)|storage:set)$|^autopilot:(ack|restore-test|upgrade-nodes)$/
 
 interface Document {
   readonly results?: readonly {readonly target: string; readonly ok: boolean; readonly dryRun?: true}[]

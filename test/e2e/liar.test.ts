@@ -3,6 +3,7 @@ import {liarGuests} from '../helpers/liar-guests.js'
 
 describe('random guest backups with injected faults', () => {
   it('a backup that is reported as ok contains every disk that is not listed as excluded', async () => {
-    expect(await liarGuests(2, 4, true)).to.deep.equal({differences: [], silent: [], falseAlarms: []})
+    const report = await liarGuests(2, 4, true)
+    expect(report, JSON.stringify(report)).to.deep.equal({differences: [], silent: [], falseAlarms: []})
   })
 })

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 
-describe('pruning the backups of a VM that has the VMID of a deleted one', () => {
+describe('pruning the backups of guests that share a VMID', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
@@ -18,7 +18,7 @@ describe('pruning the backups of a VM that has the VMID of a deleted one', () =>
     return (await done('backup', 'run', name, '--storage', 'nas')).volume
   }
 
-  it('keeps the last backups of both', async () => {
+  it('keeps the last backups of a deleted VM and of the VM that got its VMID', async () => {
     await backUp('scratch')
     const photos = await backUp('scratch')
     await done('vm', 'delete', 'scratch', '--yes')
@@ -33,4 +33,27 @@ describe('pruning the backups of a VM that has the VMID of a deleted one', () =>
     const left = await done('backup', 'list', '--storage', 'nas')
     expect(left.map(({volume}: {volume: string}) => volume)).to.deep.equal([newest, photos])
   })
+
+  for (const [name, vmid, identity] of [
+    ['db', 100, {smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}],
+    ['proxy', 201, {net0: 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:99:99:99,type=veth'}],
+  ] as const) {
+    it(`neither deletes nor counts the backups that another server made of its own ${name}`, async () => {
+      const guests = cluster.simulator.world.store.of('guests')
+      const {config} = guests.get(vmid)!
+      const backUpOnOtherServer = async (): Promise<string> => {
+        guests.update(vmid, {config: {...config, ...identity}})
+        const volume = await backUp(name)
+        guests.update(vmid, {config})
+        return volume
+      }
+      const olderForeign = await backUpOnOtherServer()
+      await backUp(name)
+      const own = await backUp(name)
+      const newerForeign = await backUpOnOtherServer()
+      await done('backup', 'prune', name, '--storage', 'nas', '--keep-last', '1', '--yes')
+      const left = await done('backup', 'list', name, '--storage', 'nas')
+      expect(left.map(({volume}: {volume: string}) => volume)).to.deep.equal([newerForeign, own, olderForeign])
+    })
+  }
 })

@@ -9,7 +9,7 @@ import {fakeSsh} from './fake-ssh.js'
 /** A cluster whose nodes have files for its backups, which ssh can read and write. */
 export class GuestArchiveLab {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dump-'))
-  readonly #ssh = fakeSsh()
+  readonly ssh = fakeSsh()
   #end = '.zst'
   /** The newest backup, as it was made. */
   #made: VolumeRecord | undefined
@@ -25,7 +25,7 @@ export class GuestArchiveLab {
   }
 
   get env(): Readonly<Record<string, string>> {
-    return {...this.#ssh.env, PATH: `${this.folder}:${this.#ssh.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'}
+    return {...this.ssh.env, PATH: `${this.folder}:${this.ssh.env.PATH}`, HOMELAB_POLL_INTERVAL: '5ms'}
   }
 
   get #volumes() {
@@ -47,7 +47,7 @@ export class GuestArchiveLab {
 
   async stop(): Promise<void> {
     await this.cluster.stop()
-    this.#ssh.remove()
+    this.ssh.remove()
     fs.rmSync(this.folder, {recursive: true, maxRetries: 10})
   }
 

@@ -3,13 +3,14 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {BackupCheck} from '../../src/autopilot/backup/check.js'
-import {FileRestore} from '../../src/autopilot/backup/restore.js'
-import {BackupRuns} from '../../src/autopilot/backup/runs.js'
+import {BuiltInDrivers} from '../../src/autopilot/destinations/list.js'
+import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
+import {chooseBackup, listBackups} from '../../src/autopilot/jobs/backups.js'
+import {RestoreRuns} from '../../src/autopilot/jobs/restore.js'
 import {Programs, type Program, type Running} from '../../src/autopilot/programs/program.js'
 import {RestoreTests} from '../../src/autopilot/restore-tests/runs.js'
 import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
-import {AutopilotState} from '../../src/autopilot/state/state.js'
+import {primaryTarget} from '../../src/autopilot/settings/target.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {FakeClock} from './fake-clock.js'
 import type {Database} from '../../src/autopilot/state/database.js'
@@ -175,9 +176,13 @@ export async function hostileTrials({
     const clock = new FakeClock()
     const open = (folderUse: string, database: Database) =>
       new StubAutopilot({
-        ...{programs, folderUse, timing: clock, keyFile: at('key')},
+        database,
+        drivers: BuiltInDrivers,
+        folderUse,
+        keyFile: at('key'),
+        programs,
+        timing: clock,
         settings: {...DEFAULTS, services: [service], backup: {...DEFAULTS.backup, root}},
-        state: new AutopilotState(database, () => clock.now(), process.pid),
       })
     const contents = new Map<string, string>()
     const write = (text: string): void => fs.writeFileSync(path.join(source, 'a'), text)
@@ -217,7 +222,7 @@ export async function hostileTrials({
       write('now')
       const database = await memoryDatabase()
       const autopilot = open('read', database)
-      await autopilot.part(BackupCheck).list(service)
+      await listBackups(autopilot, primaryTarget(autopilot.settings, service))
       const isTest = die.between(0, 1) === 0
       doHarm()
       programs.onStart = doHarm
@@ -228,11 +233,12 @@ export async function hostileTrials({
           return tested.isOk() ? tested.value.backup : undefined
         }
 
-        const chosen = await autopilot.part(BackupCheck).choose(service)
+        const chosen = await chooseBackup(autopilot, service)
         if (chosen.isErr()) return undefined
-        const plan = await autopilot.part(FileRestore).plan(service, chosen.value, {isNamed: false})
+        const order = {from: chosen.value, inPlace: true}
+        const plan = await autopilot.part(RestoreRuns).preview(service, order, false)
         if (plan.isErr()) return undefined
-        const restored = await plan.value.apply({} as never)
+        const restored = await autopilot.part(RestoreRuns).restore(service, order)
         return restored.isOk() ? chosen.value.id : undefined
       }
       let timer: NodeJS.Timeout | undefined

@@ -18,6 +18,8 @@ export interface FaultPlace {
 export interface LiarFault {
   readonly name: string
   fits(place: FaultPlace): boolean
+  /** Set if the service itself loses files. The status may then stay ok, but a held backup must have them. */
+  readonly losesFiles?: true
   /** Breaks something before the backup. */
   before?(place: FaultPlace): void
   /** Programs that take the place of the real ones during the backup: scripts in which `$real` is the real one. */
@@ -116,7 +118,7 @@ export const FAULTS: readonly LiarFault[] = [
     name: 'all backups are gone',
     fits: ({backend}) => backend === 'files',
     after: ({root, service}) => fs.rmSync(path.join(root, service.name), {recursive: true, maxRetries: 10}),
-    names: () => ['missing'],
+    names: () => ['deleted'],
   },
   {
     name: 'restic ends early',
@@ -133,7 +135,7 @@ export const FAULTS: readonly LiarFault[] = [
       )
       changeByte(die, files.at(-1)!)
     },
-    names: () => ['damaged', 'lost data'],
+    names: () => ['damaged'],
   },
   {
     name: 'the disk of a part is not mounted',
@@ -147,6 +149,7 @@ export const FAULTS: readonly LiarFault[] = [
   },
   {
     name: 'half of a part is gone',
+    losesFiles: true,
     fits: isKind('folder'),
     before({part}) {
       const files = filesOf(part.path).sort((a, b) => fs.statSync(b).size - fs.statSync(a).size)
@@ -156,6 +159,7 @@ export const FAULTS: readonly LiarFault[] = [
   },
   {
     name: 'a file is empty',
+    losesFiles: true,
     fits: isKind('file'),
     before: ({part}) => fs.truncateSync(part.path),
     names: itsPath,

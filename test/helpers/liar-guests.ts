@@ -67,7 +67,7 @@ const FAULTS: readonly GuestFault[] = [
     after(place) {
       place.cluster.simulator.world.store.of('volumes').delete(volumeKey(archivesOf(place).at(-1)!))
     },
-    names: () => ['gone'],
+    names: () => ['deleted'],
   },
   {
     name: 'the archive is cut',
@@ -138,7 +138,7 @@ export async function liarGuests(seed: number, guests: number, withFaults: boole
       const complaints = (await home.backUp([service])).get(service.name)!
       await fault?.after?.(place)
       const status = (await home.status()).get(service.name)
-      const said = [...complaints, home.messagesOf(service), JSON.stringify(status)].join('\n')
+      const said = [...complaints, ...home.alertsOf(service), JSON.stringify(status)].join('\n')
       const title = `${fault?.name}, ${service.name}`
       if (fault !== undefined && !fault.names(place).some((word) => said.includes(word)))
         report.silent.push(`${title}: ${said}`)

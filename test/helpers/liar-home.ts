@@ -5,10 +5,17 @@ import path from 'node:path'
 import {ok} from 'neverthrow'
 import {Outbox} from '../../src/autopilot/channels/outbox.js'
 import {Autopilot} from '../../src/autopilot/autopilot.js'
-import {BackupCheck, type FoundBackup} from '../../src/autopilot/backup/check.js'
-import {FileRestore} from '../../src/autopilot/backup/restore.js'
-import {BackupRuns} from '../../src/autopilot/backup/runs.js'
-import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/status.js'
+import {Catalog} from '../../src/autopilot/catalog/catalog.js'
+import type {Backup} from '../../src/autopilot/catalog/selection.js'
+import {serviceStatus, type ServiceStatus} from '../../src/autopilot/catalog/status.js'
+import {withProblems} from '../../src/autopilot/cli/findings.js'
+import {BuiltInDrivers} from '../../src/autopilot/destinations/list.js'
+import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
+import {heldBackups, knownBackups, listBackups, openBackup} from '../../src/autopilot/jobs/backups.js'
+import {CopyRuns} from '../../src/autopilot/jobs/replicate.js'
+import {RestoreRuns} from '../../src/autopilot/jobs/restore.js'
+import {INTERACTIVE_BYTES, refreshTargets, verifyTarget} from '../../src/autopilot/jobs/scrub.js'
+import {targetsOf, type Target} from '../../src/autopilot/settings/target.js'
 import {loadAutopilot} from '../../src/autopilot/file/load.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {failureText} from '../../src/autopilot/runs/service-runs.js'
@@ -21,13 +28,15 @@ import {fail} from '../../src/domain/failure.js'
 import {systemClock} from '../../src/domain/time/clock.js'
 import type {Pve} from '../../src/repositories/pve.js'
 import {removeFolder} from './remove-folder.js'
-import {QUICK_PASSWORD, quickRepository} from './copy-lab.js'
+import {putQuickRepository, QUICK_PASSWORD} from './copy-lab.js'
 import {fakeSsh} from './fake-ssh.js'
 import {DOCKER, contentsOf, differences, restoredIn, type Contents, type LiarService} from './liar-services.js'
 
 const DAY_MS = 86_400_000
 
-/** A home whose clock is set by hand, with all that the commands of the autopilot work with. */
+type Named = Pick<LiarService, 'name'>
+
+/** An installation with a manual clock. Its methods call the same jobs as the commands, each with a new `Autopilot`. */
 export class LiarHome {
   readonly folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-liar-')))
   readonly #ssh = fakeSsh()
@@ -64,15 +73,10 @@ export class LiarHome {
 
   async open(services: readonly Pick<LiarService, 'settings'>[], backup: object, pve?: Pve): Promise<void> {
     const file = this.at('homelab-autopilot.yaml')
-    if (this.backend === 'restic')
-      for (const [name, data] of quickRepository()) {
-        fs.mkdirSync(path.dirname(this.at('backups/restic', name)), {recursive: true})
-        fs.writeFileSync(this.at('backups/restic', name), data)
-      }
-
+    if (this.backend === 'restic') putQuickRepository(this.at('backups/restic'))
     const settings = {
       backup: {root: this.at('backups'), backend: this.backend, repository_password: QUICK_PASSWORD, ...backup},
-      notifications: [{type: 'command', command: ['true'], on: ['failure']}],
+      notifications: [{type: 'command', command: ['true'], on: ['failure', 'backup_notice']}],
       monitoring: {alert_cooldown: '0s'},
       services: services.map((service) => service.settings),
     }
@@ -85,11 +89,19 @@ export class LiarHome {
     )
     this.#database = Database.open(this.at('state'), await loadSqlite())._unsafeUnwrap()
     const now = (): number => this.now
+    const parsed = loaded._unsafeUnwrap()
     this.#autopilot = new Autopilot({
-      ...{settings: loaded._unsafeUnwrap(), folderUse: 'create', signal, keyFile: this.at('state', 'key')},
+      settings: parsed,
+      folderUse: 'create',
+      signal,
+      keyFile: this.at('state', 'key'),
+      cacheFolder: this.at('cache', 'autopilot'),
+      catalog: new Catalog(this.#database, parsed.file, now),
+      drivers: BuiltInDrivers,
       timing: {now, random: Math.random, sleep: systemClock.sleep},
       programs: new Programs({
-        ...{HOME: this.folder, XDG_CACHE_HOME: this.at('cache')},
+        HOME: this.folder,
+        XDG_CACHE_HOME: this.at('cache'),
         ...this.#ssh.env,
         PATH: `${this.at('faulty')}:${this.at('bin')}:${this.#ssh.env.PATH}`,
       }),
@@ -112,64 +124,124 @@ export class LiarHome {
     this.#truth.set(`${service.name} ${secondOf(this.now)}`, contentsOf(service))
   }
 
-  /** Backs up services, and returns the complaints about each. */
-  async backUp(services: readonly Pick<LiarService, 'name'>[]): Promise<ReadonlyMap<string, readonly string[]>> {
+  /** Returns the files that were remembered last. */
+  remembered({name}: Named): Contents {
+    return [...this.#truth].findLast(([key]) => key.startsWith(`${name} `))![1]
+  }
+
+  /** Does what `backup run` does, and returns the errors, warnings and notices for each service. */
+  async backUp(services: readonly Named[]): Promise<ReadonlyMap<string, readonly string[]>> {
     fs.writeFileSync(this.at('time'), new Date(this.now).toISOString().slice(0, 19).replace('T', ' '))
     const {autopilot} = this
-    const named = autopilot.settings.services.filter(({name}) => services.some((one) => one.name === name))
+    const named = services.map((service) => this.serviceOf(service))
     const options = {accept: false, parallel: 4, signal: autopilot.signal}
-    const {results} = await new BackupRuns(autopilot).start(named, options)
+    const made = await new BackupRuns(autopilot).start(named, options)
+    const {results} = withProblems(await new CopyRuns(autopilot).follow(made, options))
     return new Map(
-      results.map((one) => [one.target, one.ok ? (one.value.warnings ?? []) : [failureText(one.error)]] as const),
+      results.map((result) => {
+        if (!result.ok) return [result.target, [failureText(result.error)]]
+        const {findings = [], warnings = []} = result.value
+        return [result.target, [...warnings, ...findings.map(({message}) => message)]]
+      }),
     )
   }
 
+  /** Does what `status` does. */
   async status(): Promise<ReadonlyMap<string, ServiceStatus>> {
     const {autopilot} = this
-    const {settings, state} = autopilot
-    await new BackupCheck(autopilot).look(settings.services)
-    return new Map(serviceStatus(settings, state, this.now).map((one) => [one.name, one]))
+    const targets = autopilot.settings.services.flatMap((service) => targetsOf(autopilot.settings, service))
+    await refreshTargets(autopilot, targets, INTERACTIVE_BYTES)
+    return this.recordedStatus()
   }
 
-  /** What all messages about a service say that have not been sent yet. */
-  messagesOf({name}: Pick<LiarService, 'name'>): string {
-    const waiting = this.autopilot
-      .part(Outbox)
-      .waiting()
-      .filter(({service}) => service === name)
-    return waiting.map(({text}) => text).join('\n')
+  /** Returns the status from the catalog alone, as the dashboard and the metrics do. */
+  recordedStatus(): ReadonlyMap<string, ServiceStatus> {
+    return new Map(serviceStatus(this.autopilot, this.now).map((status) => [status.name, status]))
   }
 
-  private serviceOf(name: string): ServiceSettings {
-    return this.autopilot.settings.services.find((one) => one.name === name)!
+  /** Does what `backup verify --all` does, and returns true if it passes. */
+  async verify(service: Named, destination?: string): Promise<boolean> {
+    return (await verifyTarget(this.autopilot, this.targetOf(service, destination), true)).isOk()
   }
 
-  /** The backups of a service that count as good. */
-  async good({name}: Pick<LiarService, 'name'>): Promise<readonly FoundBackup[]> {
-    const listed = await new BackupCheck(this.autopilot).list(this.serviceOf(name))
+  /** Returns the queued alerts about a service and its copies. */
+  alertsOf({name}: Named): string[] {
+    const waiting = this.autopilot.part(Outbox).waiting()
+    return waiting.filter(({service}) => service?.split('@')[0] === name).map(({text}) => text)
+  }
+
+  /** Returns the backups that the catalog has for a destination, newest first, without scanning it. */
+  recorded(service: Named, destination?: string): Backup[] {
+    return knownBackups(this.autopilot, this.targetOf(service, destination))
+  }
+
+  /** Returns the backups that `backup list` shows as verified. */
+  async good(service: Named): Promise<readonly Backup[]> {
+    const listed = await listBackups(this.autopilot, this.targetOf(service))
     return listed.unwrapOr([]).filter(({state}) => state === 'verified')
   }
 
-  /** Restores each backup that counts as good, and returns what is wrong in it. */
-  async lies({name}: LiarService): Promise<string[]> {
-    const {autopilot} = this
-    const service = this.serviceOf(name)
-    // On another computer there is no cache of restic, which hides damage.
-    fs.rmSync(this.at('cache'), {recursive: true, force: true, maxRetries: 10})
+  /** Restores each verified backup, and returns how it differs from the files that were there at its time. */
+  async lies(service: LiarService, backups?: readonly Backup[]): Promise<string[]> {
     const wrong: string[] = []
-    for (const backup of await this.good({name})) {
-      const target = this.at('restored', name)
-      const plan = await new FileRestore(autopilot).plan(service, backup, {target, isNamed: true})
-      const restored = await plan.asyncAndThen(({apply}) => apply({deadline: Number.POSITIVE_INFINITY}))
-      const found = restored.match(
-        () => differences(this.#truth.get(`${name} ${secondOf(backup.time)}`) ?? new Map(), restoredIn(target)),
-        (failed) => [failureText(failed)],
-      )
+    for (const backup of backups ?? (await this.good(service))) {
+      const expected = this.#truth.get(`${service.name} ${secondOf(backup.time)}`) ?? new Map()
+      const restored = await this.restore(service, backup)
+      const found = typeof restored === 'string' ? [restored] : differences(expected, restored)
       if (found.length > 0) wrong.push(`${backup.id}: ${found.slice(0, 3).join(', ')}`)
-      fs.rmSync(target, {recursive: true, force: true, maxRetries: 10})
     }
 
     return wrong
+  }
+
+  /** Returns the lost files that do not come back from any held backup. */
+  async unrecoverable(service: LiarService, lost: Contents): Promise<string[]> {
+    await this.good(service)
+    let remaining = [...lost]
+    for (const {backup} of heldBackups(this.autopilot, this.serviceOf(service))) {
+      const restored = await this.restore(service, backup)
+      if (typeof restored !== 'string') remaining = remaining.filter(([file, digest]) => restored.get(file) !== digest)
+    }
+
+    return remaining.map(([file]) => file)
+  }
+
+  /** Returns the uncompressed archive of a guest backup, or the error message. */
+  async read(service: Named, backup: Backup): Promise<string> {
+    this.dropCache()
+    const chunks: Uint8Array[] = []
+    const read = await openBackup(this.autopilot, this.serviceOf(service), backup).andThen(({stream}) =>
+      stream!.read(async (bytes) => {
+        for await (const chunk of bytes) chunks.push(chunk)
+      }),
+    )
+    return read.match(() => Buffer.concat(chunks).toString(), failureText)
+  }
+
+  /** Returns the restored files, or the error message. */
+  private async restore(service: Named, backup: Backup): Promise<Contents | string> {
+    this.dropCache()
+    const target = this.at('restored', service.name)
+    const order = {from: backup, inPlace: false, target}
+    const restored = await new RestoreRuns(this.autopilot).restore(this.serviceOf(service), order)
+    const contents = restored.match(() => restoredIn(target), failureText)
+    fs.rmSync(target, {recursive: true, force: true, maxRetries: 10})
+    return contents
+  }
+
+  /** restic's cache hides damage that a restore on another machine would hit. */
+  private dropCache(): void {
+    fs.rmSync(this.at('cache', 'restic'), {recursive: true, force: true, maxRetries: 10})
+  }
+
+  private serviceOf({name}: Named): ServiceSettings {
+    return this.autopilot.settings.services.find((service) => service.name === name)!
+  }
+
+  /** @param destination name of a destination for copies; the primary destination by default */
+  private targetOf(service: Named, destination?: string): Target {
+    const targets = targetsOf(this.autopilot.settings, this.serviceOf(service))
+    return targets.find((target) => destination === undefined || target.destination.name === destination)!
   }
 
   remove(): void {

@@ -88,7 +88,11 @@ const noise = (die: Dice, least: number, most: number): string =>
 
 function fill(die: Dice, part: LiarPart): void {
   if (part.kind === 'file') fs.writeFileSync(part.path, noise(die, 50, 500))
-  if (part.kind === 'dump') fs.writeFileSync(sourceOf(part), noise(die, 200, 900))
+  if (part.kind === 'dump') {
+    fs.writeFileSync(sourceOf(part), noise(die, 200, 900))
+    backdate(sourceOf(part))
+  }
+
   if (part.kind === 'database') addRows(die, part, 40)
   if (part.kind !== 'folder') return
   if (process.getuid?.() === 0 && die.chance(0.25)) {
@@ -98,7 +102,14 @@ function fill(die: Dice, part: LiarPart): void {
       fs.writeFileSync(path.join(diskIn(part), `${index}.txt`), noise(die, 100, 600))
   }
 
-  for (let index = die.between(6, 14); index > 0; index--) addFile(die, part)
+  // Half of the files must be enough for a notice, even after some days of ordinary deletions.
+  for (let index = die.between(14, 20); index > 0; index--) addFile(die, part)
+}
+
+/** A file that `pre` names and that was written a moment ago would be taken for its output. */
+function backdate(file: string): void {
+  const yesterday = Date.now() / 1000 - 86_400
+  fs.utimesSync(file, yesterday, yesterday)
 }
 
 /** Where another disk is mounted inside of some parts. */
@@ -122,8 +133,8 @@ export function liveOn(die: Dice, {parts}: LiarService): void {
     if (part.kind === 'file') fs.appendFileSync(part.path, noise(die, 0, 20))
     if (part.kind === 'dump') {
       fs.appendFileSync(sourceOf(part), noise(die, 1, 20))
-      const yesterday = Date.now() / 1000 - 86_400
-      fs.utimesSync(part.path, yesterday, yesterday)
+      backdate(sourceOf(part))
+      backdate(part.path)
     }
 
     if (part.kind === 'database') addRows(die, part, 2)

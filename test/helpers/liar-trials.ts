@@ -1,13 +1,16 @@
 import fs from 'node:fs'
+import type {Backup} from '../../src/autopilot/catalog/selection.js'
+import type {ServiceStatus} from '../../src/autopilot/catalog/status.js'
 import {FAULTS, type FaultPlace} from './liar-faults.js'
 import {LiarHome, secondOf} from './liar-home.js'
-import {liveOn, makeService, type LiarService} from './liar-services.js'
+import {contentsOf, liveOn, makeService, type LiarService} from './liar-services.js'
 import type {Retained} from '../../src/domain/backup/retention.js'
 import {dice, type Dice} from './random-clusters.js'
 import {marksByDefinition, ZONES} from './retention-rules.js'
 
 const HOUR_MS = 3_600_000
 const SERVICES = 10
+const KEEP_LAST = 3
 
 /** What came out of the trials: a line for each time that the autopilot was wrong. */
 export interface LiarReport {
@@ -37,7 +40,7 @@ export async function liarTrials({
     const home = new LiarHome(backend ?? die.pick(['files', 'files', 'files', 'restic']))
     try {
       const made = makeServices(home, die, Math.min(SERVICES, services - first))
-      await home.open(made, {retention: {keep_last: 3}})
+      await home.open(made, {retention: {keep_last: KEEP_LAST}})
       await liveWell(home, made, die, report)
       if (withFaults) for (const service of made) await goWrong(home, service, die, report)
     } finally {
@@ -134,10 +137,14 @@ async function goWrong(home: LiarHome, service: LiarService, die: Dice, report: 
     backend: home.backend,
     root: home.at('backups'),
   }))
-  const fault = die.pick(FAULTS.filter((one) => places.some((place) => one.fits(place))))
-  const place = places.find((one) => fault.fits(one))!
+  const fault = die.pick(FAULTS.filter((candidate) => places.some((place) => candidate.fits(place))))
+  const place = places.find((candidate) => fault.fits(candidate))!
+  const before = contentsOf(service)
+  const lastNight = home.remembered(service)
   home.remember(service)
   fault.before?.(place)
+  const after = contentsOf(service)
+  if (fault.losesFiles) home.remember(service)
   for (const [name, script] of Object.entries(fault.programs?.(place) ?? {})) home.program('faulty', name, script)
   const complaints = await home.backUp([service])
   home.clearFaults()
@@ -149,6 +156,26 @@ async function goWrong(home: LiarHome, service: LiarService, die: Dice, report: 
     '\n',
   )
   const title = `${home.backend}, ${fault.name}, ${service.name}`
-  if (!fault.names(place).some((word) => said.includes(word))) report.silent.push(`${title}: ${said}`)
-  report.differences.push(...(await home.lies(service)).map((line) => `${title}: ${line}`))
+  const isNamed = fault.names(place).some((word) => said.includes(word))
+  if (!isNamed) report.silent.push(`${title}: ${said}`)
+  const lies = await home.lies(service, await promised(home, service, status))
+  report.differences.push(...lies.map((line) => `${title}: ${line}`))
+  if (!fault.losesFiles) return
+
+  // Without a hold, these backups would displace all earlier ones.
+  for (let round = 0; round < KEEP_LAST; round++) {
+    await home.backUp([service])
+    home.now += HOUR_MS
+  }
+
+  const changed = [...before].filter(([file, digest]) => after.get(file) !== digest)
+  const lost = new Map(changed.flatMap(([file]) => (lastNight.has(file) ? [[file, lastNight.get(file)!]] : [])))
+  const unrecoverable = await home.unrecoverable(service, lost)
+  report.differences.push(...unrecoverable.map((file) => `${title}: no held backup has ${file}`))
+}
+
+/** Returns the verified backups, except for those that were stored with a problem which the status still reports. */
+async function promised(home: LiarHome, service: LiarService, status: ServiceStatus | undefined): Promise<Backup[]> {
+  const problems = new Set(status?.findings?.filter(({severity}) => severity === 'problem').map(({id}) => id))
+  return (await home.good(service)).filter(({findings = []}) => !findings.some(({id}) => problems.has(id)))
 }

@@ -1,21 +1,27 @@
 import {setMaxListeners} from 'node:events'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {BackupCheck} from '../../src/autopilot/backup/check.js'
-import {RestoreRuns} from '../../src/autopilot/backup/restore-runs.js'
-import {FileRestore} from '../../src/autopilot/backup/restore.js'
-import {BackupRuns} from '../../src/autopilot/backup/runs.js'
-import {BackupStores} from '../../src/autopilot/backup/stores.js'
+import type {Source} from '../../src/autopilot/catalog/source.js'
+import {serviceStatus} from '../../src/autopilot/catalog/status.js'
+import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
+import {chooseBackup, openBackup} from '../../src/autopilot/jobs/backups.js'
+import {RestoreRuns} from '../../src/autopilot/jobs/restore.js'
+import {refreshTargets} from '../../src/autopilot/jobs/scrub.js'
 import {Daemon} from '../../src/autopilot/daemon/daemon.js'
 import {UpdateRuns} from '../../src/autopilot/runs/updates.js'
 import {Updaters} from '../../src/autopilot/services/updaters.js'
-import type {ServiceBackup} from '../../src/autopilot/settings/run.js'
 import type {AutopilotSettings, ServiceSettings} from '../../src/autopilot/settings/settings.js'
-import type {BackupStore} from '../../src/autopilot/settings/store.js'
+import {primaryTargets} from '../../src/autopilot/settings/target.js'
 import type {Updater} from '../../src/autopilot/settings/update.js'
 import type {Database} from '../../src/autopilot/state/database.js'
 import {AutopilotState, type Step} from '../../src/autopilot/state/state.js'
 import {failure, type Failure} from '../../src/domain/failure.js'
-import {makePlan} from '../../src/services/operation/plan.js'
+import {
+  memoryDrivers,
+  MemorySource,
+  MemoryStorage,
+  readPayload,
+  type StoredReplica,
+} from './autopilot/memory-drivers.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {memoryDatabase} from './memory-database.js'
 import {dice, type Dice} from './random-clusters.js'
@@ -47,8 +53,6 @@ interface Service {
   version: number
 }
 
-type Stored = ServiceBackup & {readonly content: number | undefined}
-
 /** A process of the autopilot. Once it is killed, nothing that it waits for ever comes. */
 interface Process {
   isAlive: boolean
@@ -75,10 +79,12 @@ class World {
   readonly services = new Map(NAMES.map((name): [string, Service] => [name, {isOn: true, content: 0, version: 1}]))
   readonly broken: string[] = []
   /** Each backup that was ever made. */
-  readonly made: Stored[] = []
+  readonly made: StoredReplica[] = []
   readonly processes = new Set<Process>()
-  stored: Stored[] = []
-  awayUntil = 0
+  readonly storage = new MemoryStorage('nas')
+  /** The backups that users have chosen for a restore. If they were damaged, the restore could never finish. */
+  readonly chosen = new Set<string>()
+  offlineUntil = 0
   /** Since when the daemon runs and the storage answers, and the periods when they did. */
   readonly calm: {readonly from: number; readonly to: number}[] = []
   #calmSince: number | undefined
@@ -87,7 +93,18 @@ class World {
   constructor(
     readonly database: Database,
     readonly random: Dice,
-  ) {}
+  ) {
+    this.storage.onStore = (replica) => {
+      this.made.push(replica)
+      if (replica.contents.revision === undefined)
+        this.broken.push(`${replica.service} was backed up in the middle of a restore`)
+    }
+    this.storage.onDelete = ({isCorrupt, receipt, service}) => {
+      const newer = this.storage.of(service).filter((other) => !other.isCorrupt && other.receipt.time > receipt.time)
+      if (!isCorrupt && newer.length < KEPT)
+        this.broken.push(`${receipt.id} was deleted, and only ${newer.length} newer intact backups are left`)
+    }
+  }
 
   at(at: number, go: () => void): void {
     const place = this.#waiting.findLastIndex((one) => one.at <= at)
@@ -118,13 +135,12 @@ class World {
     const sleep = (ms: number): Promise<void> =>
       new Promise((resolve) => this.at(this.now + Math.max(0, ms), () => one.isAlive && resolve()))
     const timing = {now: () => this.now, random: () => this.random.next(), sleep}
-    one.autopilot = new StubAutopilot({state, timing, settings: SETTINGS})
-    one.autopilot
-      .with(BackupStores, {of: async () => ok(this.store(sleep))})
-      .with(FileRestore, {
-        plan: async (...[{name}, {id}]: Parameters<FileRestore['plan']>) => this.restore(name, id, sleep),
-      })
-      .with(Updaters, {of: async ({name}: ServiceSettings) => ok(this.updater(name, sleep))})
+    const drivers = memoryDrivers(
+      () => this.storage,
+      (name) => this.source(name, sleep),
+    )
+    one.autopilot = new StubAutopilot({database: this.database, state, timing, drivers, settings: SETTINGS})
+    one.autopilot.with(Updaters, {of: async ({name}: ServiceSettings) => ok(this.updater(name, sleep))})
     this.processes.add(one)
     return one
   }
@@ -135,58 +151,37 @@ class World {
     for (const run of one.runs) this.database.run("update locks set holder = '0' where run = ?", run)
   }
 
-  private away(): Result<never, Failure> | undefined {
-    return this.now < this.awayUntil ? err(failure('unreachable', 'the storage does not answer')) : undefined
-  }
-
-  private store(sleep: (ms: number) => Promise<void>): BackupStore {
+  private source(name: string, sleep: (ms: number) => Promise<void>): Source {
+    const service = this.services.get(name)!
+    const source = new MemorySource()
+    const pause = (maxMinutes: number) =>
+      ResultAsync.fromSafePromise(sleep(this.random.between(1, maxMinutes) * MINUTE))
     return {
-      place: async () => ok('here'),
-      make: async ({name}, {run}) => {
-        const known = this.stored.find((one) => one.service === name && one.run === run)
-        if (known !== undefined) return ok(known)
-        const service = this.services.get(name)!
-        if (this.away() !== undefined) return this.away()!
+      capabilities: source.capabilities,
+      check: () => source.check(),
+      planRestore: () => source.planRestore(),
+      capture: (context, use) => {
         // As with `pre: docker compose stop` and `post: docker compose start`.
         service.isOn = false
-        await sleep(this.random.between(1, 4) * MINUTE)
-        service.isOn = true
-        if (this.away() !== undefined) return this.away()!
-        const {content} = service
-        if (content === undefined) this.broken.push(`${name} was backed up in the middle of a restore`)
-        const made = {id: `${name}-${run}`, service: name, run, time: this.now, sizeBytes: 1000, content}
-        this.stored.push(made)
-        this.made.push(made)
-        return ok(made)
+        return pause(4).andThen(() => {
+          service.isOn = true
+          source.contents = {sizeBytes: 1000, revision: service.content}
+          return source.capture(context, use)
+        })
       },
-      list: async ({name}) => this.away() ?? ok(this.stored.filter(({service}) => service === name)),
-      verify: async () => this.away() ?? ok(undefined),
-      delete: async ({name}, old) => {
-        this.stored = this.stored.filter(({id}) => !old.some((one) => one.id === id))
-        for (const {id, time} of old) {
-          const newer = this.stored.filter((one) => one.service === name && one.time > time)
-          if (newer.length < KEPT) this.broken.push(`${id} was deleted, and only ${newer.length} newer ones are left`)
-        }
-
-        return ok(undefined)
-      },
+      restore: (request) =>
+        source
+          .restore(request)
+          .andThen((restored) => {
+            service.content = undefined
+            return pause(8).map(() => restored)
+          })
+          .andThen((restored) => {
+            if (this.storage.isOffline) return err({...failure('unreachable', 'nas is offline'), isPartial: true})
+            service.content = source.contents.revision
+            return ok(restored)
+          }),
     }
-  }
-
-  private restore(name: string, id: string, sleep: (ms: number) => Promise<void>): ReturnType<FileRestore['plan']> {
-    const work = async (): Promise<Result<object, Failure>> => {
-      const backup = this.stored.find((one) => one.id === id)
-      if (backup === undefined) return err(failure('check-failed', `${id} is gone`))
-      if (this.away() !== undefined) return this.away()!
-      const service = this.services.get(name)!
-      service.content = undefined
-      await sleep(this.random.between(1, 8) * MINUTE)
-      const cut = this.away()?.mapErr((failed) => ({...failed, details: {isPartial: true}}))
-      if (cut !== undefined) return cut
-      service.content = backup.content
-      return ok({service: name, backup: id})
-    }
-    return Promise.resolve(ok(makePlan({preview: {}, apply: () => new ResultAsync(work())}))) as never
   }
 
   /** Its job goes on although the process that has started it is killed. */
@@ -214,7 +209,8 @@ class World {
 }
 
 /**
- * Lets the daemon work for some hours, while users back up, restore and update, the storage goes away, and processes are killed.
+ * Lets the daemon work for some hours, while users back up, restore and update, the storage goes offline, backups are damaged or
+ * deleted, and processes are killed.
  * @returns what is wrong by rules that know nothing of the autopilot
  */
 export async function randomDay(seed: number): Promise<readonly string[]> {
@@ -225,18 +221,25 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   setMaxListeners(0, signal)
   const options = {accept: false, parallel: 2, signal}
   let daemon: Process | undefined
-  const review = (): void => world.setCalm(daemon !== undefined && world.now >= world.awayUntil)
+  const review = (): void => {
+    world.storage.isOffline = world.now < world.offlineUntil
+    world.setCalm(daemon !== undefined && !world.storage.isOffline)
+  }
   const serve = (): void => {
     daemon = world.start()
     void new Daemon(daemon.autopilot, () => {}).run(signal)
     review()
   }
   const restore = async (service: ServiceSettings, {autopilot}: Process): Promise<void> => {
-    const backup = await new BackupCheck(autopilot).choose(service)
-    const plan = await autopilot.part(FileRestore).plan(service, backup.unwrapOr({id: ''} as never), {isNamed: true})
-    if (backup.isErr() || plan.isErr()) return
-    const order = {from: backup.value, inPlace: true}
-    await new RestoreRuns(autopilot).recorded(plan.value, service, order).apply({deadline: Number.POSITIVE_INFINITY})
+    const backup = await chooseBackup(autopilot, service)
+    if (backup.isErr()) return
+    world.chosen.add(backup.value.id)
+    await new RestoreRuns(autopilot).restore(service, {from: backup.value, inPlace: true})
+  }
+  const sabotage = (harm: (replica: StoredReplica) => void): void => {
+    const replica = random.pick(world.storage.replicas.filter(({receipt}) => !world.chosen.has(receipt.id)))
+    if (replica !== undefined) harm(replica)
+    void checkPromise(world)
   }
   const acts: readonly (() => void)[] = [
     () => void new BackupRuns(world.start().autopilot).start([random.pick(SETTINGS.services)], options),
@@ -249,10 +252,13 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
       service.version = 1
     },
     () => {
-      world.awayUntil = world.now + random.between(1, 40) * MINUTE
-      world.at(world.awayUntil, review)
+      world.offlineUntil = world.now + random.between(1, 40) * MINUTE
+      world.at(world.offlineUntil, review)
       review()
     },
+    () => sabotage((replica) => Object.assign(replica, {isCorrupt: true, fingerprint: 'overwritten'})),
+    () => sabotage((replica) => world.storage.remove(replica)),
+    () => void checkPromise(world),
     () => {
       const killed = random.pick([...world.processes])
       if (killed === undefined) return
@@ -264,10 +270,11 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     },
   ]
   serve()
-  for (let count = random.between(4, 16); count > 0; count--)
+  for (let count = random.between(6, 22); count > 0; count--)
     world.at(START + random.between(10, 170) * MINUTE, random.pick(acts))
   await world.until(START + 4.4 * HOUR)
   world.setCalm(false)
+  await checkPromise(world)
   const left = database
     .all("select service from locks where service not like 'run %'")
     .map((row) => String(row['service']))
@@ -285,13 +292,33 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   ]
 }
 
+/** Checks that each service whose status is ok would get its latest backup back. */
+async function checkPromise(world: World): Promise<void> {
+  const command = world.start()
+  const {autopilot} = command
+  await refreshTargets(autopilot, primaryTargets(SETTINGS))
+  const okNames = serviceStatus(autopilot, world.now).flatMap(({name, state}) => (state === 'ok' ? name : []))
+  for (const service of SETTINGS.services.filter(({name}) => okNames.includes(name))) {
+    const latest = world.made.findLast((replica) => replica.service === service.name)
+    const restored = await chooseBackup(autopilot, service)
+      .andThen((backup) => openBackup(autopilot, service, backup))
+      .andThen(readPayload)
+    if (restored.isErr() || restored.value !== latest?.contents)
+      world.broken.push(
+        `${service.name} is ok at ${new Date(world.now).toISOString()}, but its latest backup does not come back`,
+      )
+  }
+
+  world.processes.delete(command)
+}
+
 /** Hours in which a backup was possible and none was made. */
 function missing({calm, made}: World): string[] {
   const hours = [1, 2, 3, 4].map((hour) => START + 30 * MINUTE + (hour - 1) * HOUR)
   return hours.flatMap((from) => {
     const isPossible = calm.some((one) => Math.min(one.to, from + HOUR) - Math.max(one.from, from) >= ENOUGH)
     return NAMES.flatMap((name) =>
-      !isPossible || made.some(({service, time}) => service === name && time >= from && time <= from + HOUR)
+      !isPossible || made.some(({receipt: {time}, service}) => service === name && time >= from && time <= from + HOUR)
         ? []
         : [`${name} was not backed up from ${new Date(from).toISOString().slice(11, 16)}`],
     )

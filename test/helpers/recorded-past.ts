@@ -82,16 +82,6 @@ export function recordPast(database: Database, services: readonly PastService[],
             values (?, ?, 'done', ?, ?, 'ok', ?)`,
           ...[run, name, start, end, JSON.stringify({backup, sizeBytes: size})],
         )
-        database.run(
-          `insert into backups (service, id, run, time, size_bytes, state, checked_at)
-            values (?, ?, ?, ?, ?, 'verified', ?)`,
-          name,
-          backup,
-          run,
-          end,
-          size,
-          end,
-        )
       }
     }
   })

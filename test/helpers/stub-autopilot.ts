@@ -1,4 +1,9 @@
 import {Autopilot, type Installation} from '../../src/autopilot/autopilot.js'
+import {Catalog} from '../../src/autopilot/catalog/catalog.js'
+import type {AutopilotSettings} from '../../src/autopilot/settings/settings.js'
+import type {Database} from '../../src/autopilot/state/database.js'
+import {AutopilotState} from '../../src/autopilot/state/state.js'
+import type {Timing} from '../../src/repositories/pve.js'
 import {fail} from '../../src/domain/failure.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {FakeClock} from './fake-clock.js'
@@ -10,9 +15,21 @@ type Type<T> = abstract new (...args: never[]) => T
 export class StubAutopilot extends Autopilot {
   readonly #replaced = new Map<unknown, object>()
 
-  constructor(installation: {readonly [K in keyof Installation]?: unknown}) {
+  /** With a `database`, the installation gets a working catalog and state, unless the test passes its own. */
+  constructor({
+    database,
+    ...installation
+  }: {readonly [K in keyof Installation]?: unknown} & {readonly database?: Database}) {
+    const settings = (installation.settings ?? DEFAULTS) as AutopilotSettings
+    const timing = (installation.timing ?? new FakeClock()) as Timing
+    const now = (): number => timing.now()
     super({
-      ...{settings: DEFAULTS, timing: new FakeClock(), signal: new AbortController().signal, folderUse: 'read'},
+      settings,
+      timing,
+      signal: new AbortController().signal,
+      folderUse: 'read',
+      state: database && new AutopilotState(database, now, process.pid),
+      catalog: database && new Catalog(database, settings.file, now),
       connect: async () => fail('unreachable', 'no cluster'),
       login: async () => 'root@pam',
       ssh: async () => undefined,

@@ -220,7 +220,7 @@ async function typeInto(cluster: TestCluster, argv: readonly string[], options: 
 }
 
 /** At a terminal, where each question gets the next answer. */
-async function answer(
+export async function answer(
   cluster: TestCluster,
   argv: readonly string[],
   options: RunOptions,

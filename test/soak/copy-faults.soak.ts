@@ -108,7 +108,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'older data under the same name': {
     place: 'usb',
-    says: /has changed|damaged/,
+    says: /bytes instead of/,
     break(lab) {
       const older = execFileSync('tar', ['--zstd', '-cf', '-', '-C', lab.home, 'ca.pem'])
       return change(copied(lab, '.zst'), () => older)
@@ -116,20 +116,20 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'a copy that was cut': {
     place: 'usb',
-    says: /shorter than it was|changed/,
+    says: /has 1000 bytes instead of/,
     break: (lab) => change(copied(lab, '.zst'), (data) => data.subarray(0, 1000)),
   },
   'a copy without its archive': {
     place: 'usb',
-    says: /cannot read|no such file/i,
+    says: /\.tar\.zst is gone/,
     break(lab) {
       fs.rmSync(copied(lab, '.zst'))
       return () => {}
     },
   },
-  'a description that somebody changed': {
+  'a manifest that someone changed': {
     place: 'usb',
-    says: /description of .* has changed/,
+    says: /manifest of .* has changed/,
     break: (lab) =>
       change(copied(lab, '.json'), (data) => Buffer.from(data.toString().replace('"files"', '"files": 7, "old"'))),
   },

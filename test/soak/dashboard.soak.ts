@@ -16,7 +16,7 @@ import {systemClock} from '../../src/domain/time/clock.js'
 import {Outbox} from '../../src/autopilot/channels/outbox.js'
 import {StorageEstimates} from '../../src/autopilot/estimate/storage.js'
 import {ClusterWatch} from '../../src/autopilot/monitoring/cluster-health.js'
-import {BackupCheck} from '../../src/autopilot/backup/check.js'
+import {memoryDrivers, MemoryStorage} from '../helpers/autopilot/memory-drivers.js'
 
 const SERVICES = 200
 const ROUNDS = 40
@@ -32,17 +32,20 @@ describe('the dashboard with 200 services and 90 days', () => {
     const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
     recordPast(database, past, Date.now(), 90)
+    // An offline destination leaves the recorded backups as they are.
+    const storage = Object.assign(new MemoryStorage('nas'), {isOffline: true})
     const server = await startDashboard(
       new StubAutopilot({
         settings: {
           ...DEFAULTS,
           services: names.map((name) => ({name, type: 'vm', backup: true, paths: [], exclude: []})),
         },
-        ...{state: new AutopilotState(database, Date.now, process.pid), health: new HealthRecords(database)},
+        database,
+        health: new HealthRecords(database),
+        drivers: memoryDrivers(() => storage),
         timing: {...systemClock, random: Math.random},
       })
         .with(Outbox, {waiting: () => []})
-        .with(BackupCheck, {look: async () => {}})
         .with(StorageEstimates, {all: async () => ({results: [], total: {}})})
         .with(ClusterWatch, {
           read: async () => ok({quorate: true, unavailable: [], guests: [], nodes: [], storages: []}),

@@ -1,45 +1,34 @@
 import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
-import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
-import {systemClock} from '../../src/domain/time/clock.js'
-import {Programs} from '../../src/autopilot/programs/program.js'
-import {ResticStore} from '../../src/autopilot/backup/restic/store.js'
+import type {Receipt} from '../../src/autopilot/catalog/records.js'
+import {succeeded} from '../helpers/autopilot/destination-contract.js'
+import {ResticLab} from '../helpers/autopilot/restic-lab.js'
 
 const MIB = 1024 * 1024
 
 describe('backups with restic', () => {
   it('store data that has not changed only once', async function () {
     this.timeout(300_000)
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dedup-'))
+    const lab = new ResticLab()
     try {
       const data = randomBytes(200 * MIB)
-      const file = path.join(folder, 'data')
-      const service: ServiceSettings = {name: 'data', type: 'generic', backup: true, paths: [file], exclude: []}
-      const store = new ResticStore(
-        path.join(folder, 'restic'),
-        undefined,
-        new Programs(process.env),
-        () => 'secret',
-        systemClock,
-      )
-      const stored = (): number =>
-        Number(execFileSync('du', ['-sb', path.join(folder, 'restic')], {encoding: 'utf8'}).split('\t')[0])
-      let first = 0
+      const repository = lab.create('restic')
+      const storedBytes = (): number =>
+        Number(execFileSync('du', ['-sb', repository], {encoding: 'utf8'}).split('\t')[0])
+      let firstBytes = 0
+      let parent: Receipt | undefined
       for (let day = 0; day < 10; day++) {
         if (day > 0) randomBytes(2 * MIB).copy(data, Math.floor(Math.random() * (data.length - 2 * MIB)))
-        fs.writeFileSync(file, data)
-        const run = `2026010${day}-033000-aaaa`
-        ;(await store.make(service, {run, accept: false}))._unsafeUnwrap()
-        if (day === 0) first = stored()
+        lab.write('data', data)
+        const stored = await succeeded(lab.store(await lab.open(repository), lab.tree, parent && {parent}))
+        parent = stored.receipt
+        if (day === 0) firstBytes = storedBytes()
       }
 
-      expect(stored() / first).to.be.lessThan(1.25)
+      expect(storedBytes() / firstBytes).to.be.lessThan(1.25)
     } finally {
-      fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
+      lab.remove()
     }
   })
 })

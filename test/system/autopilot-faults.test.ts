@@ -110,8 +110,9 @@ function migrateMeanwhile(lab: Lab): void {
 
 type Inject = (lab: Lab) => Promise<unknown> | unknown
 
-/** `fails`: there is no new backup, and the run must say so. `ok`: there is one in spite of the fault. */
-const GUESTS: readonly (readonly [what: string, 'fails' | 'ok', Inject])[] = [
+const OUTCOMES = {fails: 'is never reported as made', ok: 'is made', problem: 'is stored with a problem'}
+
+const GUESTS: readonly (readonly [what: string, keyof typeof OUTCOMES, Inject])[] = [
   ['the node answers "OK" and makes no backup', 'fails', (lab) => lab.answer(isVzdump, {data: 'OK'})],
   ['the guest is migrated at that moment', 'ok', migrateMeanwhile],
   ['the task fails', 'fails', (lab) => lab.fault({kind: 'task-fail', type: 'vzdump', times: 'always'})],
@@ -188,8 +189,11 @@ const FILES: typeof GUESTS = [
   ],
   [
     'the files are gone, as on a disk that is not mounted',
-    'fails',
-    (lab) => fs.renameSync(lab.at('photos/cat.jpg'), lab.at('cat.jpg')),
+    'problem',
+    (lab) => {
+      fs.renameSync(lab.at('photos'), lab.at('photo-disk'))
+      fs.mkdirSync(lab.at('photos'))
+    },
   ],
   ['the backup disk is not mounted', 'fails', (lab) => fs.renameSync(lab.at('backups'), lab.at('unmounted'))],
   [
@@ -240,7 +244,7 @@ const FILES: typeof GUESTS = [
 
 /** What a fault leaves that a person would put right. */
 function repair(lab: Lab): void {
-  if (fs.existsSync(lab.at('cat.jpg'))) fs.renameSync(lab.at('cat.jpg'), lab.at('photos/cat.jpg'))
+  if (fs.existsSync(lab.at('photo-disk'))) fs.renameSync(lab.at('photo-disk'), lab.at('photos'))
   if (fs.existsSync(lab.at('unmounted'))) {
     fs.rmSync(lab.at('backups'), {recursive: true, force: true, maxRetries: 10})
     fs.renameSync(lab.at('unmounted'), lab.at('backups'))
@@ -255,7 +259,7 @@ for (const [service, faults] of [
 ] as const) {
   describe(`a backup of ${service === 'db' ? 'a guest' : 'files'} when`, () => {
     for (const [what, expected, inject] of faults) {
-      it(`${what}: ${expected === 'ok' ? 'is made' : 'is never reported as made'}, and the next one succeeds`, async () => {
+      it(`${what}: ${OUTCOMES[expected]}, and the next one succeeds`, async () => {
         const lab = await Lab.open('files')
         try {
           const run = () => lab.run('backup', 'run', service)
@@ -266,6 +270,7 @@ for (const [service, faults] of [
           const text = JSON.stringify(faulty.result)
           if (expected === 'ok') expect(faulty.exitCode, text).to.equal(0)
           else expect(faulty.exitCode, text).not.to.equal(0)
+          expect(text.includes('was backed up, but'), text).to.equal(expected === 'problem')
           if (service === 'photos' && expected === 'ok') expect(lab.readableArchives()).to.equal(2)
           await lab.heal()
           repair(lab)

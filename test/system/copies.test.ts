@@ -97,6 +97,49 @@ describe('copies', function () {
       expect((await restore('../../etc/passwd', '--from', 'usb')).exitCode).to.equal(5)
     })
 
+  const MIXED = {
+    'an archive folder from restic backups': ['restic', 'files', 'usb/photos'],
+    'a restic repository from archives': ['files', 'restic', 'usb/restic/snapshots'],
+  } as const
+  for (const [what, [primary, backend, stored]] of Object.entries(MIXED))
+    it(`in ${what} can be verified, and restored to a folder, by path and in place`, async () => {
+      const repository = lab.at(primary === 'restic' ? 'main/restic' : 'usb/restic')
+      const restic = {repository, repository_password_file: lab.at('cloud.password')}
+      putQuickRepository(repository)
+      lab.configure([{...lab.usb, backend, ...(backend === 'restic' && restic)}], primary === 'restic' ? restic : {})
+      // The parents of the service are a symbolic link and a folder, which a restore in place must not change.
+      const shell = (script: string) => execFileSync('sh', ['-ec', script], {cwd: lab.home, encoding: 'utf8'})
+      shell('mkdir disk photos/trip; echo sea >photos/trip/2.jpg; chmod 640 photos/cat.jpg; ln -s cat.jpg photos/best')
+      shell('cp -a photos disk; ln -s disk srv')
+      const config = fs.readFileSync(lab.at('homelab-autopilot.yaml'), 'utf8')
+      lab.write('homelab-autopilot.yaml', config.replace(lab.at('photos'), lab.at('srv/photos')))
+      const succeed = async (...argv: string[]) => {
+        const {exitCode, result, stderr} = await lab.run('backup', ...argv)
+        expect(exitCode, stderr + JSON.stringify(result)).to.equal(0)
+        return result
+      }
+
+      expect((await succeed('run')).results[0].copies).to.deep.equal(['usb'])
+      expect(fs.readdirSync(lab.at(stored))).to.have.length(backend === 'files' ? 3 : 1)
+      await succeed('verify', '--from', 'usb')
+      expect(await lab.copies()).to.deep.equal({usb: 'ok'})
+      fs.rmSync(lab.at('main'), {recursive: true, maxRetries: 10})
+
+      const listed: {path: string}[] = await succeed('files', 'photos', '--from', 'usb')
+      expect(listed.map((file) => file.path)).to.have.members(
+        ['best', 'cat.jpg', 'trip/2.jpg'].map((name) => lab.at(`srv/photos/${name}`)),
+      )
+      await succeed('restore', 'photos', '--to', lab.at('all'))
+      shell(`diff -r --no-dereference photos all${lab.at('srv/photos')}`)
+      await succeed('restore', 'photos', '--path', 'trip', '--to', lab.at('out'))
+      expect(shell('ls -A out; cat out/trip/2.jpg')).to.equal('trip\nsea\n')
+
+      shell('echo today >srv/photos/cat.jpg; chmod 600 srv/photos/cat.jpg; rm -r srv/photos/trip; chmod 750 .')
+      await succeed('restore', 'photos', '--in-place', '--yes')
+      shell('diff -r --no-dereference photos disk/photos')
+      expect(shell('readlink srv; stat -c %a . disk/photos/cat.jpg')).to.equal('disk\n750\n640\n')
+    })
+
   it('are restored from the nearest place, whatever their order is', async () => {
     lab.prepareCloud()
     lab.configure([lab.cloud, lab.usb])
@@ -134,7 +177,7 @@ describe('copies', function () {
     'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
   }
   for (const [what, damage] of Object.entries(DAMAGES))
-    it(`are used if restic says that ${what}`, async () => {
+    it(`or a repair bring everything back if restic says that ${what}`, async () => {
       lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
       for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
@@ -143,8 +186,9 @@ describe('copies', function () {
       execFileSync('cp', ['-a', lab.at('main'), lab.at('damaged')])
       const back = lab.keep()
       const {stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('out'))
+      // A lost index is rebuilt when the repository is listed, so the backup itself is usable again.
       expect([stderr.includes('using the copy in usb'), lab.difference(lab.at('out'))], stderr).to.deep.equal([
-        true,
+        !what.includes('index'),
         '',
       ])
       back()
@@ -262,7 +306,8 @@ describe('copies', function () {
     })
 
   it('are missed by a restore that keeps whatever it can read, as often as it is tried', async () => {
-    lab.configure([], {backend: 'restic'})
+    lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    putQuickRepository(lab.at('main/restic'))
     lab.write('photos/dog.jpg', randomBytes(400_000))
     await lab.run('backup', 'run')
     const pack = execFileSync('find', [lab.at('main/restic/data'), '-size', '+300k'], {encoding: 'utf8'}).split(
@@ -279,7 +324,8 @@ describe('copies', function () {
     }
 
     expect((await lab.run('status', 'photos')).result.backup).to.equal('damaged')
-    expect((await lab.run('backup', 'run')).exitCode).to.equal(0)
+    const next = await lab.run('backup', 'run')
+    expect(next.exitCode, JSON.stringify(next)).to.equal(0)
     await lab.run('backup', 'restore', 'photos', '--to', lab.at('third'))
     expect(lab.difference(lab.at('third'))).to.equal('')
   })
@@ -321,6 +367,7 @@ describe('copies', function () {
     expect(await lab.copies()).to.deep.equal({cloud: 'ok'})
     damageCloud()
     lab.now = () => now + 30 * 86_400_000
+    expect((await lab.run('backup', 'copy')).exitCode).to.equal(10)
     expect(await lab.copies()).to.deep.equal({cloud: 'damaged'})
   })
 
@@ -341,6 +388,7 @@ describe('copies', function () {
   })
 
   it('stay in a damaged repository, because some may still be whole', async () => {
+    lab.prepareCloud()
     lab.configure([lab.cloud])
     await lab.run('backup', 'run')
     const keys = (folder: string) => [...s3.objects.keys()].filter((key) => key.startsWith(folder))
@@ -370,10 +418,10 @@ describe('copies', function () {
     for (const day of [0, 1, 2]) await onDay(day, 'backup', 'run')
     const [key, data] = [...s3.objects].find(([name]) => name.startsWith('data/'))!
     s3.objects.delete(key)
-    await onDay(3.1, 'status')
+    await onDay(3.1, 'backup', 'copy')
     expect(await states()).to.deep.equal(['damaged', 'damaged', 'damaged'])
     s3.objects.set(key, data)
-    await onDay(4.2, 'status')
+    await onDay(4.2, 'backup', 'copy')
     expect(await states()).to.deep.equal(['verified', 'verified', 'verified'])
   })
 
@@ -478,7 +526,10 @@ describe('copies', function () {
       ['copy', 'photos'],
     ]) {
       const {exitCode, result} = await lab.run('backup', ...argv)
-      expect([exitCode, result.error.message]).to.deep.equal([5, `photos is not copied to ${argv[3] ?? 'any place'}`])
+      expect([exitCode, result.error.message]).to.deep.equal([
+        5,
+        `photos is not copied to ${argv[3] ?? 'any destination'}`,
+      ])
     }
   })
 
@@ -529,6 +580,9 @@ describe('copies', function () {
     expect(await lab.copies()).to.deep.equal({usb: 'missing'})
     const {result} = await lab.run('backup', 'copy')
     expect(result.results[0].error.message).to.contain('usb is where the backups of photos are')
+    // One shared file is enough, because retention could delete the original through a second mount.
+    expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal([])
+    fs.rmSync(lab.at('usb/photos'), {recursive: true, maxRetries: 10})
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['usb'])
   })
 
@@ -559,7 +613,7 @@ describe('copies', function () {
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
     const [{copies}] = (await lab.run('status')).result
     expect(copies[0]).to.include({state: 'unknown'})
-    expect(copies[0].problem).to.contain('usb are unknown: what is there has no signature')
+    expect(copies[0].problem).to.contain('usb are unknown: the newest one has no signature')
     await lab.run('backup', 'run')
     expect(await lab.copies()).to.deep.equal({usb: 'ok'})
   })
@@ -926,6 +980,49 @@ describe('copies', function () {
     const again = await run('restore', 'db', '--from', 'usb', '--as', 'db-usb', '--yes')
     expect(again.json().error.message).to.equal('no copy of db found in usb')
     await archives.stop()
+  })
+
+  /** Backs up a VM with a copy in a folder, so that the checksum of its archive is recorded. */
+  async function backUpGuest(archives: GuestArchiveLab) {
+    const services = [{name: 'db', type: 'vm'}]
+    lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'nas', copies: [lab.usb]}, services}))
+    lab.write('contents', randomBytes(100_000))
+    archives.fill(lab.at('contents'))
+    const options = {configDir: lab.home, env: {...archives.env, HOME: lab.home}}
+    const run = (...argv: string[]) => archives.cluster.run(['autopilot', ...argv, '--json'], options)
+    const volume: string = (await run('backup', 'run')).json().results[0].backup
+    return {run, volume}
+  }
+
+  it('of guests are restored in place if the archive was swapped for another one of the same size', async () => {
+    const archives = new GuestArchiveLab(await startCluster())
+    try {
+      const {run, volume} = await backUpGuest(archives)
+      const file = archives.at(path.basename(volume))
+      fs.writeFileSync(file, randomBytes(fs.statSync(file).size))
+      const restored = await run('backup', 'restore', 'db', '--in-place', '--yes')
+      expect(restored.exitCode, restored.stderr + restored.stdout).to.equal(0)
+      expect(restored.stderr).to.match(/does not match the checksum .*; using the copy in usb/)
+      expect(restored.json().source.volume).not.to.equal(volume)
+      expect((await run('status', 'db')).json().state).to.equal('problem')
+    } finally {
+      await archives.stop()
+    }
+  })
+
+  it('of guests are not needed for a restore in place, with or without SSH access', async () => {
+    const archives = new GuestArchiveLab(await startCluster())
+    try {
+      const {run, volume} = await backUpGuest(archives)
+      for (const hasSsh of [true, false]) {
+        if (!hasSsh) archives.ssh.fail('Permission denied (publickey).')
+        const restored = await run('backup', 'restore', 'db', '--in-place', '--yes')
+        expect(restored.json().source?.volume, restored.stdout).to.equal(volume)
+        expect(restored.stderr.includes(`cannot verify the checksum of ${volume}`), restored.stderr).to.equal(!hasSsh)
+      }
+    } finally {
+      await archives.stop()
+    }
   })
 
   it('of containers give back a single file, and so does the backup itself', async () => {

@@ -4,7 +4,10 @@ import {once} from 'node:events'
 import http from 'node:http'
 import {text} from 'node:stream/consumers'
 
+import {Catalog} from '../../src/autopilot/catalog/catalog.js'
 import {actionsOf} from '../../src/autopilot/cli/actions.js'
+import {Database} from '../../src/autopilot/state/database.js'
+import {loadSqlite} from '../../src/autopilot/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 import {GOOD, UpdateLab} from '../helpers/update-lab.js'
 
@@ -75,6 +78,19 @@ describe('actions of the dashboard', () => {
     )
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
+    // The Acknowledge action needs an open finding.
+    const database = Database.open(`${lab.folder.path}/state/autopilot`, await loadSqlite())._unsafeUnwrap()
+    new Catalog(database, `${lab.folder.path}/${file}`, Date.now).saveFinding({
+      id: 'abc123',
+      service: 'db',
+      kind: 'size-dropped',
+      subject: 'db',
+      severity: 'notice',
+      message: 'The backup shrank',
+      nextStep: 'Check the guest',
+      openedAt: Date.now(),
+    })
+    database.close()
     site = await Site.open()
     readOnly = await Site.open('--read-only')
   })
@@ -86,6 +102,7 @@ describe('actions of the dashboard', () => {
   /** Everything that an action can change. */
   const effects = async () => [
     (await site.visit('/api/v1/runs')).page,
+    JSON.parse((await site.visit('/api/v1/services/db')).page).findings,
     JSON.parse((await site.visit('/api/v1/services/db')).page).muted,
     lab.cluster.requests.filter(({method}) => method !== 'GET'),
   ]

@@ -20,6 +20,8 @@ const PAGES = [
   '',
   'services/git',
   'services/git/do/restore-in-place',
+  'services/photos',
+  'services/photos/do/acknowledge',
   'services/photos/files',
   'services/git?range=90d',
   'runs',
@@ -66,6 +68,8 @@ const PAST = [
 describe('dashboard', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dashboard-'))
   const complaints: string[] = []
+  /** While this file exists, tar writes as many bytes as the file says when it packs a download, and then fails. */
+  const tarFailure = path.join(home, 'tar-failure')
   let cluster: TestCluster
   let server: ChildProcess
   let browser: Browser
@@ -82,6 +86,9 @@ describe('dashboard', () => {
     fs.mkdirSync(path.join(photos, 'trip'), {recursive: true})
     fs.writeFileSync(path.join(photos, 'cat.jpg'), 'purr')
     fs.writeFileSync(path.join(photos, 'trip', HOSTILE), 'beach')
+    const album = path.join(photos, 'deleted-album')
+    fs.mkdirSync(album)
+    for (let number = 0; number < 12; number++) fs.writeFileSync(path.join(album, `${number}.jpg`), `photo ${number}`)
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
     const database = Database.open(path.join(home, 'state/autopilot'), await loadSqlite())._unsafeUnwrap()
@@ -96,9 +103,18 @@ describe('dashboard', () => {
       configDir: home,
     })
     expect(made.exitCode, made.stdout).to.equal(0)
+    fs.rmSync(album, {recursive: true})
+    const afterLoss = await cluster.run(['autopilot', 'backup', 'run', 'photos', '--json'], {configDir: home})
+    expect(afterLoss.exitCode, afterLoss.stdout).to.equal(0)
+    const tar = spawnSync('sh', ['-c', 'command -v tar'], {encoding: 'utf8'}).stdout.trim()
+    const failingTar = `#!/bin/sh
+      if [ "$1" = --create ] && [ -e ${tarFailure} ]; then head -c "$(cat ${tarFailure})" /dev/zero; exit 2; fi
+      exec ${tar} "$@"`
+    fs.mkdirSync(path.join(home, 'bin'))
+    fs.writeFileSync(path.join(home, 'bin/tar'), failingTar, {mode: 0o755})
     server = spawn(RUNTIME, [PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
       ...{cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit']},
-      env: {PATH: process.env.PATH, HOME: home, HOMELAB_CONFIG_DIR: home, ...cluster.env},
+      env: {PATH: `${home}/bin:${process.env.PATH}`, HOME: home, HOMELAB_CONFIG_DIR: home, ...cluster.env},
     })
     const [line] = (await once(server.stdout!.setEncoding('utf8'), 'data')) as [string]
     // The next line may arrive with it.
@@ -212,12 +228,53 @@ describe('dashboard', () => {
     for (const outside of ['/etc/passwd', `${photos}/../../../etc/passwd`, '..', '', '/'])
       expect((await get('download', {path: outside})).ok, outside).to.equal(false)
     // The files are deleted once they were sent.
-    const {backups} = (await (await fetch(`${login.origin}/api/v1/services/photos`, {headers})).json()) as {
-      backups: {run: string}[]
+    await downloadsAreDeleted()
+  })
+
+  it('aborts the download of a folder if tar fails while it packs the folder', async () => {
+    const headers = {Authorization: `Bearer ${login.searchParams.get('token')}`}
+    const query = new URLSearchParams({path: path.join(home, 'photos/trip')})
+    const download = async (): Promise<number> => {
+      const response = await fetch(`${login.origin}/services/photos/download?${query}`, {headers})
+      return (await response.arrayBuffer()).byteLength
     }
-    const isLeft = (one: string): boolean => backups.some(({run}) => one.startsWith(`homelab-${run}-files-`))
-    while (fs.readdirSync('/var/tmp').some((one) => isLeft(one)))
+    expect(await download()).to.be.above(0)
+    // The first tar fails before any data is sent, and the second one after the response has begun.
+    for (const bytes of [0, 2 ** 20]) {
+      fs.writeFileSync(tarFailure, String(bytes))
+      const outcome = await download().catch(() => 'aborted')
+      fs.rmSync(tarFailure)
+      expect(outcome, `after ${bytes} bytes`).to.equal('aborted')
+    }
+
+    await downloadsAreDeleted()
+  })
+
+  async function downloadsAreDeleted(): Promise<void> {
+    const isDownload = (name: string): boolean =>
+      name.startsWith('homelab-process-') && name.split(/[-_]/).includes(String(server.pid))
+    while (fs.readdirSync('/var/tmp').some((name) => isDownload(name)))
       await new Promise((resolve) => void setTimeout(resolve, 20))
+  }
+
+  it('leads from a notice on the front page to the held backup, and acknowledges the notice', async () => {
+    const page = await visit({viewport: DESKTOP})
+    await page.click('text=Review photos')
+    await page.waitForLoadState()
+    expect(await page.textContent('section:has(#backups)')).to.contain('held by')
+    await page.click('text=Restore the held backup')
+    await page.waitForLoadState()
+    expect(await page.locator('[name=backup] option').last().getAttribute('selected')).not.to.equal(null)
+    await page.goBack()
+    await page.click('.findings li:has-text("deleted-album") >> a:text("Acknowledge")')
+    await page.waitForLoadState()
+    expect(await page.textContent('pre')).to.contain('would release 1 held backup')
+    await page.click('button:text("Acknowledge")')
+    await page.waitForURL('**/services/photos')
+    expect(await page.textContent('main'))
+      .not.to.contain('deleted-album')
+      .and.not.contain('held by')
+    await page.context().close()
   })
 
   it('has metrics as Prometheus wants them', async () => {

@@ -7,7 +7,6 @@ import type {Reading} from '../../src/autopilot/file/reading.js'
 import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
 import type {RawService} from '../../src/autopilot/file/schema.js'
 import type {Failure} from '../../src/domain/failure.js'
-import {ArchiveStore} from '../../src/autopilot/backup/archives.js'
 import {ComposeUpdates} from '../../src/autopilot/updates/compose.js'
 import {servicesOnHosts} from '../../src/autopilot/file/draft.js'
 import {kindOf} from '../../src/autopilot/services/list.js'
@@ -15,6 +14,8 @@ import {probe} from '../../src/autopilot/checks/probe.js'
 import {systemClock} from '../../src/domain/time/clock.js'
 import {tryProject} from '../../src/autopilot/restore-tests/project.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
+import {succeeded} from '../helpers/autopilot/destination-contract.js'
+import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot, TestDocker, type TestImage} from '../helpers/docker.js'
 import {StubAutopilot} from '../helpers/stub-autopilot.js'
 
@@ -50,6 +51,13 @@ describeAsRoot('Compose projects', () => {
 
   before(() => docker.start())
   after(() => docker.stop())
+
+  let lab: FileLab
+  beforeEach(async () => {
+    lab = await FileLab.create()
+    lab.programs = programs
+  })
+  afterEach(() => lab.remove())
 
   /** Writes a Compose file, with a volume `data` for all. */
   function project(name: string, services: Readonly<Record<string, object>>): string {
@@ -110,12 +118,13 @@ describeAsRoot('Compose projects', () => {
       pre: `docker exec $(docker ps --quiet --filter volume=notes_data) /busybox cat /data/starts > dump`,
       post: 'rm dump; echo done >> posts',
     })
-    const store = new ArchiveStore(docker.at('backups'), {compression: 'gzip'}, programs, Date.now)
-    const make = (what = service) => store.make(what, {run: RUN, accept: false})
-    expect((await make())._unsafeUnwrapErr().message).to.match(/^pre: /)
+    lab.service = service
+    expect((await lab.backUp())._unsafeUnwrapErr().message).to.match(/^pre: /)
     expect(fs.readFileSync(path.join(folder, 'posts'), 'utf8')).to.equal('done\n')
-    expect((await make(configured(place).service))._unsafeUnwrapErr().message).to.contain('notes_data does not exist')
-    expect(valueOf(await store.list(service))).to.deep.equal([])
+    expect((await lab.backUp(configured(place).service))._unsafeUnwrapErr().message).to.contain(
+      'notes_data does not exist',
+    )
+    expect(valueOf(await lab.list())).to.deep.equal([])
     valueOf(await kindOf(service).power!('start', service, autopilot))
     await starts(folder, 1)
     valueOf(await kindOf(service).power!('stop', service, autopilot))
@@ -125,10 +134,11 @@ describeAsRoot('Compose projects', () => {
     })
     valueOf(await kindOf(service).power!('start', service, autopilot))
     await starts(folder, 2)
-    const backup = valueOf(await make())
+    const {backup, findings} = await succeeded(lab.backUp())
+    expect(findings).to.equal(undefined)
     const target = docker.at('restored')
     fs.mkdirSync(target)
-    valueOf(await store.restore(service, backup, target))
+    await succeeded(lab.restore(backup, target))
     expect(docker.run('find', target, '-type', 'f', '-printf', '/%P\n').trimEnd().split('\n').sort()).to.deep.equal(
       [
         ...['.env', 'docker-compose.yml', 'dump', 'posts'].map((name) => path.join(folder, name)),
@@ -153,13 +163,13 @@ describeAsRoot('Compose projects', () => {
     compose(folder, 'up', '--no-start')
     fs.writeFileSync(page, 'hello\n')
     const {service} = configured({name: 'shop', compose: folder})
-    const store = new ArchiveStore(docker.at('shop-backups'), {compression: 'gzip'}, programs, Date.now)
-    const backup = valueOf(await store.make(service, {run: RUN, accept: false}))
+    lab.service = service
+    const {backup} = await succeeded(lab.backUp())
     const warnings: string[] = []
     const test = async (name: string, change?: (root: string) => void) => {
       const root = docker.at(name)
       fs.mkdirSync(root)
-      valueOf(await store.restore(service, backup, root))
+      await succeeded(lab.restore(backup, root))
       change?.(root)
       const checks = [{type: 'http', url: 'http://shop.lan/page', contains: 'hello', timeoutMs: 60_000}]
       const {signal} = new AbortController()

@@ -4,15 +4,16 @@ import {createCipheriv} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {ok} from 'neverthrow'
 import {chunkBytes} from '../../src/autopilot/estimate/chunks.js'
 import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
 import {defined} from '../../src/domain/defined.js'
-import {ArchiveStore} from '../../src/autopilot/backup/archives.js'
+import {BuiltInDrivers} from '../../src/autopilot/destinations/list.js'
+import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
 import {FileMeasurer} from '../../src/autopilot/estimate/measure-files.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {StorageEstimates} from '../../src/autopilot/estimate/storage.js'
-import {BackupStores} from '../../src/autopilot/backup/stores.js'
+import {listedFiles} from '../../src/autopilot/services/paths.js'
+import {memoryDatabase} from '../helpers/memory-database.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
 import {StubAutopilot} from '../helpers/stub-autopilot.js'
 import {DEFAULTS} from '../helpers/autopilot-settings.js'
@@ -109,19 +110,24 @@ describe('the estimate of storage', () => {
       const programs = new Programs(process.env)
       let now = Date.UTC(2026, 0, 1, 3, 30)
       const backup = {...DEFAULTS.backup, root: archives!, retention: {last: VERSIONS}}
-      const store = new ArchiveStore(archives!, backup, programs, () => now)
-      const estimates = new StorageEstimates(
-        new StubAutopilot({
-          ...{settings: {...DEFAULTS, backup}, programs},
-          timing: {now: () => now, random: () => 0},
-        }).with(BackupStores, {holding: async () => ok(store)}),
-      )
       const service: ServiceSettings = {name: 'data', type: 'generic', backup: true, paths: [source!], exclude: []}
+      const autopilot = new StubAutopilot({
+        settings: {...DEFAULTS, backup, services: [service]},
+        programs,
+        timing: {now: () => now, random: () => 0},
+        database: await memoryDatabase(),
+        drivers: BuiltInDrivers,
+        folderUse: 'create',
+        keyFile: path.join(root, 'key'),
+      })
+      const estimates = new StorageEstimates(autopilot)
+      const options = {accept: false, parallel: 1, signal: autopilot.signal}
       let estimated: Awaited<ReturnType<StorageEstimates['estimate']>> | undefined
       for (let day = 0; day < VERSIONS; day++) {
         change(source!, day)
         restic('backup', source!)
-        ;(await store.make(service, {run: `20260101-033000-000${day}`, accept: false}))._unsafeUnwrap()
+        const {results} = await new BackupRuns(autopilot).start([service], options)
+        expect(results[0], JSON.stringify(results)).to.include({ok: true})
         if (day === KNOWN - 1) estimated = await estimates.estimate(service)
         now += DAY
       }
@@ -149,7 +155,12 @@ describe('the estimate of storage', () => {
         ...{name: 'data', type: 'generic', backup: true, paths: [folder], exclude: []},
         ...defined({host}),
       }
-      const measurer = new FileMeasurer(service as ServiceSettings, DEFAULTS.backup, programs, 100 * MIB)
+      const measurer = new FileMeasurer(
+        service as ServiceSettings,
+        listedFiles,
+        new StubAutopilot({programs}),
+        100 * MIB,
+      )
       const measured = await measurer.current('run')
       measurer.close()
       const {archiveBytes, chunks, sizeBytes} = measured.match(

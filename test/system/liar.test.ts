@@ -5,20 +5,23 @@ import {changeByte} from '../helpers/liar-faults.js'
 import {LiarHome} from '../helpers/liar-home.js'
 import {filesOf, type LiarService} from '../helpers/liar-services.js'
 import {liarTrials, retentionTrials} from '../helpers/liar-trials.js'
+import {runVerdictTrial, verdictTrials} from '../helpers/liar-verdicts.js'
 import {dice} from '../helpers/random-clusters.js'
 
+const SAMPLE = {seed: 1, trials: 8}
 const NOTHING = {differences: [], silent: [], falseAlarms: []}
 
-describe('a backup that counts as good', () => {
-  it('has all files that were there, and what went wrong is named', async () => {
-    expect(await liarTrials({backend: 'files', seed: 2, services: 5, withFaults: true})).to.deep.equal(NOTHING)
+describe('backups with injected faults', () => {
+  it('a backup that is reported as ok restores every file, and each fault is reported', async () => {
+    const report = await liarTrials({backend: 'files', seed: 2, services: 5, withFaults: true})
+    expect(report, JSON.stringify(report)).to.deep.equal(NOTHING)
   })
 
-  it('is still there after others were deleted by the retention', async () => {
+  it('the backups that retention keeps can be restored after it has deleted others', async () => {
     expect(await retentionTrials(1, 1, 'files')).to.deep.equal([])
   })
 
-  it('is none as soon as somebody looks after a byte of its repository was changed', async () => {
+  it('status reports a changed byte in a repository, and a later file loss is still noticed', async () => {
     const home = new LiarHome('restic')
     try {
       const folder = home.at('data', 'photos')
@@ -42,19 +45,30 @@ describe('a backup that counts as good', () => {
       )
       changeByte(dice(1), largest!)
       expect([await state(), await home.lies(service)]).to.deep.equal(['problem', []])
-      expect(home.messagesOf(service)).to.contain('1 backup lost data')
+      expect(home.alertsOf(service).join('\n')).to.contain('lacks data that was damaged')
       home.now += 3_600_000
-      // What it had is still known.
+      // The only backup is damaged, but its receipt still has the number of files.
       fs.renameSync(folder, `${folder}.kept`)
       fs.mkdirSync(folder)
       fs.writeFileSync(photos[0]!, 'a')
-      expect(String(await backUp())).to.contain('before, it had 3 files')
+      expect(String(await backUp())).to.contain('It had 3 files before')
       fs.rmSync(folder, {recursive: true, maxRetries: 10})
       fs.renameSync(`${folder}.kept`, folder)
       home.now += 3_600_000
-      expect([await backUp(), await state(), await home.lies(service)]).to.deep.equal([[], 'ok', []])
+      const outcome = [await backUp(), await state(), await home.lies(service)]
+      expect(outcome, JSON.stringify(outcome)).to.deep.equal([[], 'ok', []])
     } finally {
       home.remove()
     }
   })
+})
+
+// test/soak/liar-verdicts.soak.ts runs all combinations.
+describe('a fault gives the same verdict for a first replica and for a copy', () => {
+  for (const trial of verdictTrials(SAMPLE.seed, SAMPLE.trials)) {
+    it(trial.title, async () => {
+      const deviations = await runVerdictTrial(trial)
+      expect(deviations, deviations.join('\n')).to.deep.equal([])
+    })
+  }
 })

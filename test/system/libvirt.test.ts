@@ -7,10 +7,10 @@ import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import type {Suite} from 'mocha'
 
-import {ArchiveStore} from '../../src/autopilot/backup/archives.js'
 import {FREEZE, runVirsh} from '../../src/autopilot/programs/libvirt.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
-import {DEFAULTS} from '../helpers/autopilot-settings.js'
+import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
+import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {describeAsRoot} from '../helpers/docker.js'
 import {runCommand} from '../helpers/run-command.js'
@@ -74,20 +74,24 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
     virsh('domblklist', name)
       .split('\n')[0]!
       .replace(/^\s*vda\s+/, '')
-  const store = (): ArchiveStore => new ArchiveStore(path.join(folder, 'backups'), DEFAULTS.backup, programs, Date.now)
+
+  let lab: FileLab
+  beforeEach(async () => {
+    lab = await FileLab.create()
+    lab.service = service
+  })
+  afterEach(() => lab.remove())
 
   it('are backed up while they run, with the images that their disks are based on', async () => {
     virsh('start', name)
     const states = path.join(folder, 'states')
     const post = `virsh --connect qemu:///system domblklist ${name} >${states}`
     // The archive is read while the VM writes elsewhere; \`post\` runs when that has ended.
-    const made = (await store().make({...service, post}, {run: '20260131-033000-aaaa', accept: false}))._unsafeUnwrap()
+    const made = await succeeded(lab.backUp({...service, post}))
     expect(fs.readFileSync(states, 'utf8')).to.contain(disk).and.not.to.contain('.homelab')
     expect(made).not.to.have.property('warnings')
     expect(diskNow()).to.equal(disk)
-    const target = path.join(folder, 'restored')
-    fs.mkdirSync(target)
-    ;(await store().restore(service, made, target))._unsafeUnwrap()
+    const target = await succeeded(lab.extract(made.backup))
     const restored = [`/etc/libvirt/qemu/${name}.homelab`, disk, path.join(folder, 'base.qcow2')]
     for (const file of restored) expect(fs.existsSync(path.join(target, file)), file).to.equal(true)
     const hash = (file: string): string => createHash('sha256').update(fs.readFileSync(file)).digest('hex')
@@ -99,7 +103,7 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
       ;(await runVirsh(FREEZE, service, programs))._unsafeUnwrap()
       expect(diskNow()).to.equal(`${disk}.homelab`)
       if (isStopped) virsh('destroy', name)
-      ;(await store().make(service, {run: `20260131-033000-bbb${isStopped ? 1 : 0}`, accept: false}))._unsafeUnwrap()
+      expect(await succeeded(lab.backUp())).not.to.have.property('findings')
       expect(diskNow()).to.equal(disk)
       expect(fs.existsSync(`${disk}.homelab`)).to.equal(false)
       expect(virsh('domstate', name)).to.equal(isStopped ? 'shut off' : 'running')
@@ -133,6 +137,7 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
     try {
       expect((await homelab('init', '--host', 'localhost', '--root', path.join(folder, 'mine'))).exitCode).to.equal(0)
       expect((await homelab('backup', 'run', name, '--json')).stdout).to.contain('"ok": true')
+      expect((await homelab('restore-test', name)).stdout).to.contain('files match, not booted')
       const restored = () => homelab('backup', 'restore', name, '--in-place', '--yes')
       expect(virsh('domstate', name)).to.equal('running')
       expect((await restored()).exitCode).to.equal(8)
@@ -141,13 +146,18 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
       virsh('undefine', name, '--snapshots-metadata')
       fs.rmSync(disk)
       // Only the file can say now that its disks belong there.
-      expect((await restored()).exitCode).to.equal(10)
+      const refused = await homelab('backup', 'restore', name, '--in-place', '--yes', '--json')
+      expect(refused.exitCode).to.equal(8)
+      expect(refused.stdout).to.contain('add the folder to backup_paths')
       const file = path.join(configuration.path, 'homelab-autopilot.yaml')
       const paths = `type: libvirt, backup_paths: ["${folder}"]`
       fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('type: libvirt', paths))
       expect((await restored()).exitCode).to.equal(0)
       expect(await homelab('start', name)).to.deep.equal({exitCode: 0, stdout: `${name}: running\n`})
       expect(virsh('domstate', name)).to.equal('running')
+      expect((await homelab('status', '--json')).stdout)
+        .to.contain('"backup": "ok"')
+        .and.not.to.contain('leftOut')
       virsh('destroy', name)
       expect(await homelab('stop', name)).to.deep.equal({exitCode: 0, stdout: `${name}: stopped\n`})
     } finally {
@@ -156,7 +166,6 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
   })
 
   it('that do not exist are named', async () => {
-    const failed = await store().place({...service, domain: 'none'})
-    expect(failed._unsafeUnwrapErr().message).to.contain("failed to get domain 'none'")
+    expect((await failed(lab.backUp({...service, domain: 'none'}))).message).to.contain("failed to get domain 'none'")
   })
 })

@@ -124,8 +124,8 @@ describe('programs that the autopilot starts', () => {
       seen.set(name, new Set([...(seen.get(name) ?? []), ...found]))
     }
 
-    // dd only measures services of more than 1 GiB, and loginctl only runs when the daemon is installed.
-    expect([...all].filter((name) => !seen.has(name))).to.have.members(['dd', 'loginctl'])
+    // loginctl only runs when the daemon is installed.
+    expect([...all].filter((name) => !seen.has(name))).to.have.members(['loginctl'])
     for (const [name, secrets] of seen)
       expect(
         [...secrets].filter((one) => OWN[name]?.includes(one) !== true),

@@ -74,13 +74,21 @@ const BROKEN: ReadonlyArray<{
   },
   {
     what: 'a room of the autopilot imports a later one',
-    file: 'src/autopilot/backup/x.ts',
+    file: 'src/autopilot/jobs/x.ts',
     code: "import type {X} from '../restore-tests/x.js';",
     rule: 'boundaries/dependencies',
   },
+  ...['catalog', 'jobs'].flatMap((core) =>
+    ['sources', 'hypervisors', 'services', 'destinations'].map((drivers) => ({
+      what: `${core}/ imports a driver from ${drivers}/`,
+      file: `src/autopilot/${core}/x.ts`,
+      code: `import type {X} from '../${drivers}/x.js';`,
+      rule: 'boundaries/dependencies',
+    })),
+  ),
   {
     what: 'a backup of the autopilot prints',
-    file: 'src/autopilot/backup/x.ts',
+    file: 'src/autopilot/jobs/x.ts',
     code: "import '../../cli/x.js';",
     rule: 'boundaries/dependencies',
   },
@@ -301,9 +309,10 @@ const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; read
   },
   {
     what: 'the autopilot starts its dashboard, and uses what all commands share',
-    file: 'src/autopilot/cli/x.ts',
-    code: "import '../../cli/x.js';\nawait import('../dashboard/x.js');",
+    file: 'src/autopilot/cli/init/x.ts',
+    code: "import '../../../cli/x.js';\nawait import('../../dashboard/x.js');",
   },
+  {what: 'a job imports the catalog', file: 'src/autopilot/jobs/x.ts', code: "import '../catalog/x.js';"},
   {what: 'a command is the default export', file: 'src/commands/x.ts', code: 'export default class X {}'},
   {
     what: 'a topic imports an earlier one, and any of a layer below',

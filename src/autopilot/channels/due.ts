@@ -1,6 +1,6 @@
 import {kindOfEvent, type NotificationEvent, type Phase} from '../settings/notification.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
-import {formatDuration} from '../../domain/time/duration.js'
+import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {Turn} from '../state/messages.js'
 
 /** The last message of a channel about a subject. */
@@ -20,6 +20,7 @@ export interface DueMessage {
   /** The event that began the problem. */
   readonly begun: NotificationEvent
   readonly text: string
+  readonly title?: string
   readonly cause?: string
 }
 
@@ -31,7 +32,6 @@ export interface TellingRules {
   readonly remedy: string
 }
 
-const DAY_MS = 86_400_000
 /** If a problem begins so often within the cooldown, one message says so instead of each. */
 const MOST_BEGINNINGS = 3
 /** Part of the cooldown after which a subject without changes is stable again. */
@@ -41,7 +41,13 @@ const PATIENCE = 4
 /** A problem that has ended before a channel could be told is mentioned for this time. */
 const MENTIONED_MS = 3 * DAY_MS
 
+/** A run that keeps failing for the same reason is reported again after this time. */
+const REPEAT_MS = 7 * DAY_MS
+
 const isEnd = ({event}: Turn): boolean => kindOfEvent(event).isEnd === true
+
+/** Dates, sizes and IDs differ between failures that have the same reason. */
+const reasonOf = ({text}: Turn): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
 /**
  * Decides what a channel has to say about a subject now, so that its last message is true: from what has happened to the subject,
@@ -64,6 +70,7 @@ export function dueMessage(
   const heard = told?.isCertain === true ? told.phase : undefined
   const problems = turns.slice(turns.indexOf(begun)).filter((turn) => !isEnd(turn))
   const {title, topic} = kindOfEvent(begun.event)
+  const latestTitle = problems.at(-1)?.title
   const from = begun.since ?? begun.at
   const say = (phase: Phase, texts: readonly string[], more: readonly string[]): DueMessage => {
     const effects = problems.flatMap(({effect}) => effect ?? [])
@@ -72,7 +79,8 @@ export function dueMessage(
     return {
       ...{phase, event: phase === 'ends' ? newest.event : begun.event, begun: begun.event},
       text: [...lines, ...(isHelpful ? [] : [remedy])].join('\n'),
-      ...(topic !== 'health' && {cause: problems.map(({text}) => text).join('\n')}),
+      ...(phase !== 'ends' && latestTitle !== undefined && {title: latestTitle}),
+      ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }
   // Nobody knows how long a finding was there before.
@@ -101,8 +109,11 @@ export function dueMessage(
     return cooldownMs > 0 && now - told.sentAt >= pause ? say('lasts', [duration, ...texts], [since()]) : undefined
   }
 
-  const known = new Set(turns.flatMap(({at, text}) => (at <= told.at ? text : [])))
-  const isNews = ({at, text}: Turn): boolean => at > told.at && (at - told.sentAt >= cooldownMs || !known.has(text))
+  // A backup that keeps failing is also reported by its age. Other failed runs have no such second alert.
+  const repeatMs = topic === 'backup' ? Math.max(cooldownMs, REPEAT_MS) : cooldownMs
+  const known = new Set(problems.flatMap((turn) => (turn.at <= told.at ? reasonOf(turn) : [])))
+  const isNews = (turn: Turn): boolean =>
+    turn.at > told.at && (turn.at - told.sentAt >= repeatMs || !known.has(reasonOf(turn)))
   const news = problems.filter((turn) => isNews(turn)).map(({text}) => text)
   return news.length > 0 && now - told.sentAt >= cooldownMs ? say('begins', news, [since()]) : undefined
 }

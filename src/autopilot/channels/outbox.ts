@@ -7,6 +7,7 @@ import {
   type Topic,
 } from '../settings/notification.js'
 import {monitored} from '../settings/monitored.js'
+import {withConfigFile} from '../settings/suggested-commands.js'
 import type {Channel} from '../settings/settings.js'
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
@@ -33,6 +34,8 @@ interface EventDetails {
   readonly since?: number
   /** Consequences of the problem. */
   readonly effect?: string
+  /** Replaces the title of the event. */
+  readonly title?: string
 }
 
 const RETRY_MS = 30_000
@@ -65,7 +68,7 @@ export class Outbox {
     event: NotificationEvent,
     name: string,
     text: string,
-    {effect, id = name, since, ...more}: EventDetails = {},
+    {effect, id = name, since, title, ...more}: EventDetails = {},
   ): void {
     const {messages} = this.autopilot.state
     const {isEnd = false, problem, topic = more.topic} = kindOfEvent(event)
@@ -80,7 +83,7 @@ export class Outbox {
         at: nextAfter(known.turns.at(-1), this.autopilot.timing.now()),
         event,
         text,
-        ...defined({effect, since}),
+        ...defined({effect, since, title}),
       }
       const subject = {...known, file, name, turns: [...known.turns, turn]}
       informed = this.settle(isEnd ? this.ended(subject) : subject)
@@ -96,12 +99,26 @@ export class Outbox {
       )
   }
 
+  /** Ends a problem without a message, for example because the user has acknowledged it. */
+  dismiss({id, topic}: {readonly topic: Topic; readonly id: string}): void {
+    const {settings, state} = this.autopilot
+    const subject = state.messages.subject(`${topic} ${id}`)
+    if (subject === undefined) return
+    for (const {name} of settings.channels) {
+      const {waiting} = state.messages.about(subject.key, name)
+      if (waiting !== undefined) state.messages.withdraw(waiting)
+    }
+
+    state.messages.putSubject({...subject, turns: []}, true)
+  }
+
   /** Tries once to send a message that cannot be queued, e.g. because the disk is full. */
-  async sendUnrecorded(event: NotificationEvent, service: string, text: string): Promise<void> {
+  async sendUnrecorded(event: NotificationEvent, service: string, text: string): Promise<boolean> {
     const id = this.newId()
     const message = messageOf(id, [{id, event, service, text, createdAt: this.autopilot.timing.now()}])
     const channels = this.autopilot.settings.channels.filter(({on}) => on.has(event))
-    await Promise.all(channels.map((channel) => channel.send(message, this.autopilot.programs)))
+    const results = await Promise.all(channels.map((channel) => channel.send(message, this.autopilot.programs)))
+    return channels.length === 0 || results.some((sent) => sent.isOk() || sent.error.kind === 'outcome-unknown')
   }
 
   /** Returns the notifications that were not sent yet, oldest first. */
@@ -247,14 +264,16 @@ export class Outbox {
   }
 
   private async deliverTo(channel: Channel, due: readonly StoredNotification[]): Promise<Failure | undefined> {
-    const {programs, state, timing} = this.autopilot
+    const {installation, programs, state, timing} = this.autopilot
     let refused: Failure | undefined
     for (const [id, notifications] of this.messages(due)) {
       const ids = notifications.map((one) => one.id)
       // The id is recorded before sending. After a crash, the message is sent again with the same id, so that receivers can
       // ignore the repetition.
       state.messages.update(channel.name, ids, {message: id})
-      const readable = notifications.map(forReaders)
+      const readable = notifications.map((notification) =>
+        forReaders({...notification, text: withConfigFile(notification.text, installation.customFile)}),
+      )
       const send = (all: readonly Notification[]): Promise<Result<void, Failure>> =>
         channel.send({...messageOf(id, all, this.timeText), ...this.linkTo(notifications)}, programs)
       let sent = await send(readable)
@@ -336,8 +355,8 @@ function nextAfter(last: Turn | undefined, now: number): number {
 }
 
 /** Returns what a receiver gets of a notification. */
-function forReaders({cause, createdAt, event, id, phase, service, text}: StoredNotification) {
-  return {id, event, service, text, createdAt, ...defined({phase, cause})}
+function forReaders({cause, createdAt, event, id, phase, service, text, title}: StoredNotification) {
+  return {id, event, service, text, createdAt, ...defined({phase, cause, title})}
 }
 
 function toldBy(one: StoredNotification | undefined): Told | undefined {

@@ -4,6 +4,7 @@ import * as z from 'zod/mini'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {described, optional} from '../../domain/described.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import {count, text, webAddress} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckMeans, CheckWith, InsideCheck, Problem} from './kind.js'
@@ -33,7 +34,6 @@ const settings = {
 export type HttpCheck = CheckWith<typeof settings>
 
 const MAX_BODY_BYTES = 2 ** 20
-const DAY_MS = 86_400_000
 
 const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 

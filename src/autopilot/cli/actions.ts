@@ -1,9 +1,14 @@
 import {err, ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
-import {BackupRuns} from '../backup/runs.js'
+import {canAcknowledge} from '../catalog/findings.js'
+import type {Finding} from '../catalog/records.js'
+import {openFindingsOf} from '../catalog/status.js'
+import {BackupRuns} from '../jobs/backup.js'
+import {acknowledge, findingToAcknowledge} from '../jobs/findings.js'
 import type {Action} from '../dashboard/site.js'
 import {RestoreTests} from '../restore-tests/runs.js'
 import {RollbackRuns} from '../runs/rollbacks.js'
@@ -30,6 +35,8 @@ const MUTES = [
   ['168', 'for a week'],
   ['off', 'not any more'],
 ] as const
+const RELEASE_WARNING =
+  'The retention policy may delete a released backup after the next backup. Restore anything that you still need first.'
 
 /** Returns what the dashboard can do with a service. Each plan has the words of the command that does the same. */
 export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record<string, Action>> {
@@ -43,7 +50,8 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   ): Pick<Action, 'plan'> => ({
     plan: async (service) =>
       (await textOf(service, installed.anew())).map((text) => ({
-        ...{text, command: command(...words, service.name)},
+        text,
+        command: command(...words, service.name),
         begin: () => engine.start(kind, service.name),
       })),
   })
@@ -52,28 +60,33 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     ...run(change, [change], async ({name}) => ok(`would ${change} ${name}`)),
   })
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
-    fits: (service) =>
-      (service.backup || service.isGone === true) && !(inPlace && kindOf(service).files?.onlyCopies !== undefined),
-    plan: (service, chosen) => planRestore(installed.anew(), {...engine, command}, service, {...chosen, inPlace}),
+    fits(service) {
+      if (!service.backup && service.isGone !== true) return false
+      return !inPlace || installed.drivers.source(service).capabilities.notInPlace === undefined
+    },
+    plan: async (service, chosen) => planRestore(installed.anew(), {...engine, command}, service, {...chosen, inPlace}),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup
 
   return {
     backup: {
-      ...{label: 'Back up', fits: isBackedUp},
+      label: 'Back up',
+      fits: isBackedUp,
       ...run('backup', ['backup', 'run'], async (service, autopilot) =>
         (await autopilot.part(BackupRuns).preview(service)).map((preview) => backupPreviewText(preview)),
       ),
     },
     'restore-test': {
-      ...{label: 'Test a restore', fits: isBackedUp},
+      label: 'Test a restore',
+      fits: isBackedUp,
       ...run('restore-test', ['restore-test'], async (service, autopilot) =>
         (await autopilot.part(RestoreTests).preview(service)).map((preview) => testPreviewText(preview)),
       ),
     },
     update: {
-      ...{label: 'Update', fits: isUpdated},
+      label: 'Update',
+      fits: isUpdated,
       ...run('update', ['update'], async ({name}, {state}) => {
         const known = (state.updates().get(name) ?? []).filter((update) => isInstallable(update))
         const last = known.length === 0 ? 'The last look found none' : `The last look found ${updatesText(known)}`
@@ -81,7 +94,8 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       }),
     },
     rollback: {
-      ...{label: 'Roll back', fits: isUpdated},
+      label: 'Roll back',
+      fits: isUpdated,
       ...run('rollback', ['rollback'], async (service, autopilot) => {
         const updater = await autopilot.part(Updaters).of(service)
         const found = updater.isErr()
@@ -94,8 +108,10 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     'restore-in-place': {label: 'Restore in place', ...restore(true)},
     start: {label: 'Start', ...power('start')},
     stop: {label: 'Stop', ...power('stop')},
+    acknowledge: acknowledgeAction(installed, command),
     mute: {
-      ...{label: 'Mute', fits: () => true},
+      label: 'Mute',
+      fits: () => true,
       async plan({name}, {for: wanted = ''}) {
         const {state, timing} = installed
         const choice = MUTES.find(([hours]) => hours === wanted)
@@ -115,6 +131,32 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           },
         })
       },
+    },
+  }
+}
+
+/** Returns the dashboard action that acknowledges one finding of a service, as `autopilot ack` does. */
+function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly string[]) => string): Action {
+  const candidates = (service: ServiceSettings): Finding[] =>
+    openFindingsOf(autopilot, service).filter((finding) => canAcknowledge(finding))
+  return {
+    label: 'Acknowledge',
+    fits: (service) => candidates(service).length > 0,
+    async plan(service, {finding: wanted}) {
+      const findings = candidates(service)
+      const finding = findings.find(({id}) => wanted === undefined || id === wanted)
+      if (finding === undefined)
+        return fail('not-found', `${service.name} has no open finding "${wanted}" that can be acknowledged`)
+      const {holds = [], id, message} = finding
+      const options = findings.map((option) => [option.id, `${option.id} (${option.severity})`] as const)
+      const released = `\nwould release ${counted(holds.length, 'held backup')}`
+      return ok({
+        text: `would acknowledge ${id}: ${message}${holds.length === 0 ? '' : released}`,
+        warnings: holds.length === 0 ? [] : [RELEASE_WARNING],
+        command: command('ack', id),
+        fields: [{name: 'finding', label: 'Finding', value: id, options}],
+        begin: () => findingToAcknowledge(autopilot, id).map((current) => void acknowledge(autopilot, current)),
+      })
     },
   }
 }

@@ -1,24 +1,22 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
-import {ok, type Result} from 'neverthrow'
-import {carryOut, type ChangeFlags} from '../../cli/change.js'
+import {ResultAsync, type Result} from 'neverthrow'
+import {carryOut} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
+import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
-import type {FoundBackup} from '../backup/check.js'
-import {GuestArchives} from '../copies/guests.js'
-import {planGuestRestore} from '../backup/restore-guest.js'
-import {restoreSteps, restoredText} from '../../cli/backup/restore-text.js'
-import {parseBackupVolume} from '../../domain/backup/backup.js'
-import {guestLabel, nameOf} from '../../domain/guest.js'
-import {RestoreRuns} from '../backup/restore-runs.js'
-import {ChosenFiles} from '../copies/chosen-files.js'
-import {CopyChoice, doubtsAbout} from '../copies/choice.js'
+import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
+import type {Async} from '../catalog/payload.js'
+import {doubtsAbout, type Backup} from '../catalog/selection.js'
+import {chooseBackup, copiesOf} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import {isReplicaAtFault} from '../sources/unpack.js'
 import type {AutopilotCommand} from './command.js'
+import {datedId, heldBefore, heldWarning} from './held-backups.js'
 
 /** Flags that choose a backup. */
 export const backupFlags = {
@@ -36,110 +34,118 @@ export const backupFlags = {
   ),
 }
 
-interface Chosen {
+export interface BackupFlags {
   readonly backup?: string | undefined
   readonly before?: Moment | undefined
   readonly from?: string | undefined
 }
 
-/** Returns the backup that these flags choose, and warns of what the user should know about it. */
-export async function chosenBackup(
-  command: AutopilotCommand,
-  autopilot: Autopilot,
-  service: ServiceSettings,
-  {backup: id, before, from}: Chosen,
-): Promise<FoundBackup> {
-  const now = autopilot.timing.now()
-  const wanted = {before: before === undefined ? undefined : momentAt(before, now).getTime(), id, from}
-  const backup = await command.unwrap(autopilot.part(CopyChoice).choose(service, defined(wanted)))
-  for (const doubt of doubtsAbout(backup, now, from)) await command.warning(doubt)
+/** A command that works with one backup of a service. */
+export interface BackupCommand {
+  readonly command: AutopilotCommand
+  readonly autopilot: Autopilot
+  readonly service: ServiceSettings
+  readonly flags: BackupFlags
+}
+
+export interface RestoreCommand extends BackupCommand {
+  readonly flags: BackupFlags & {
+    readonly to?: string | undefined
+    readonly path?: string | undefined
+    readonly as?: string | undefined
+    readonly yes: boolean
+    readonly 'dry-run': boolean
+  }
+}
+
+/** Returns the backup that the flags choose, and prints any doubts about it. */
+export async function chosenBackup(context: BackupCommand): Promise<Backup> {
+  const {autopilot, command, flags, service} = context
+  const before = flags.before && momentAt(flags.before, autopilot.timing.now()).getTime()
+  const choice = defined({before, id: flags.backup, from: flags.from})
+  return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
+}
+
+/**
+ * Like `chosenBackup`, but points out held backups, because the newest backup may already lack the data that the user wants back.
+ * @param mayAsk false to use the newest backup with a warning, even on a terminal
+ */
+export async function backupToRestore(context: BackupCommand, mayAsk: boolean): Promise<Backup> {
+  const {autopilot, command, flags, service} = context
+  const newest = await chosenBackup(context)
+  if (flags.backup !== undefined || flags.before !== undefined) return newest
+  const held = heldBefore(autopilot, service, newest)
+  if (!mayAsk || !command.prompt.possible) {
+    for (const hold of held) await command.warning(`restoring the newest backup, although ${heldWarning(hold)}`)
+    return newest
+  }
+
+  for (const backup of new Map(held.map((hold) => [hold.backup.id, hold.backup])).values()) {
+    for (const {finding} of held.filter((hold) => hold.backup.id === backup.id))
+      await command.warning(`${finding.message} (finding ${finding.id})`)
+    command.note(`newest backup: ${datedId(newest)}`)
+    command.note(`held backup:   ${datedId(backup)}`)
+    const question = `Restore the held backup ${backup.id} instead of the newest one?`
+    if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
+    // The same backup has another ID at the destination that --from names.
+    const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
+    return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
+  }
+
+  return newest
+}
+
+async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {
+  for (const doubt of doubtsAbout(backup, autopilot.timing.now(), flags.from)) await command.warning(doubt)
   return backup
 }
 
 /**
- * Uses a backup, and if that turns out to be damaged or cannot be read, its copies, one after the other. An older backup is never taken instead
- * without a new command.
+ * Uses a backup. If it is damaged or unreadable, tries its copies in turn, unless the flags name one replica. Never falls back to
+ * an older backup.
  */
-export async function withCopies<T>(
-  command: AutopilotCommand,
-  autopilot: Autopilot,
-  {backup, flags, service}: {readonly service: ServiceSettings; readonly backup: FoundBackup; readonly flags: Chosen},
-  use: (backup: FoundBackup) => PromiseLike<Result<T, Failure>>,
-): Promise<Result<T, Failure>> {
-  let [last, used] = [backup, await use(backup)]
-  const damage = (): Failure | undefined =>
-    used.isErr() && (used.error.kind === 'check-failed' || used.error.details?.['isUnread'] === true)
-      ? used.error
-      : undefined
-  if (damage() === undefined || autopilot.signal.aborted || (flags.from ?? flags.backup) !== undefined) return used
-  for await (const copy of autopilot.part(CopyChoice).copiesOf(service, backup)) {
-    await command.warning(`${last.place ?? last.id}: ${damage()?.message}; using the copy in ${copy.place}`)
-    ;[last, used] = [copy, await use(copy)]
-    if (damage() === undefined || autopilot.signal.aborted) break
-  }
+export function withCopies<T>(
+  {autopilot, command, flags, service}: BackupCommand,
+  backup: Backup,
+  use: (replica: Backup) => PromiseLike<Result<T, Failure>>,
+): Async<T> {
+  const faultOf = (result: Result<T, Failure>): Failure | undefined =>
+    result.isErr() && isReplicaAtFault(result.error) && !autopilot.signal.aborted ? result.error : undefined
 
-  return used
+  const useInTurn = async (): Promise<Result<T, Failure>> => {
+    let replica = backup
+    let result = await use(replica)
+    if (faultOf(result) === undefined || (flags.from ?? flags.backup) !== undefined) return result
+    for await (const copy of copiesOf(autopilot, service, backup)) {
+      const next = copy.place === undefined ? 'the primary backup' : `the copy in ${copy.place}`
+      await command.warning(`${replica.place ?? replica.id}: ${faultOf(result)?.message}; using ${next}`)
+      replica = copy
+      result = await use(replica)
+      if (faultOf(result) === undefined) break
+    }
+
+    return result
+  }
+  return new ResultAsync(useInTurn())
 }
 
-/** Restores one file or folder of a backup. */
-export async function restorePath(
-  command: AutopilotCommand,
-  autopilot: Autopilot,
-  service: ServiceSettings,
-  backup: FoundBackup,
-  {to = '.', wanted, ...flags}: ChangeFlags & Chosen & {readonly to?: string | undefined; readonly wanted: string},
-): Promise<object> {
-  const folder = path.resolve(command.runtime.cwd, to)
-  const plan = await command.unwrap(
-    withCopies(command, autopilot, {service, backup, flags}, (one) =>
-      autopilot.part(ChosenFiles).plan(service, one, {folder, wanted}),
-    ),
-  )
-  return carryOut(command, plan, flags, {
+/** Restores one file or folder from a backup. */
+export async function restorePath(context: RestoreCommand, chosen: Backup, wanted: string): Promise<object> {
+  const {autopilot, command, flags, service} = context
+  const choice = {folder: path.resolve(command.runtime.cwd, flags.to ?? '.'), wanted}
+  const planFrom = (backup: Backup) =>
+    planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
+  const planned = await command.unwrap(withCopies(context, chosen, planFrom))
+  // The plan needs only the file list, so damage may not show before the data is read.
+  const apply = (): Async<ChosenFile> =>
+    withCopies(context, planned.backup, (backup) =>
+      backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
+    )
+  return carryOut(command, makePlan({preview: planned.preview, apply}), flags, {
     planned: ({path: from, target}) => `would restore ${from} to ${target}`,
     done: ({files, path: from, target}) =>
       `${from} restored to ${target}${files > 1 ? ` (${counted(files, 'file')})` : ''}`,
     progress: `restore ${wanted}`,
     nameKey: 'target',
   })
-}
-
-/** Restores a VM or container. A copy that is not on a storage is brought back to the cluster for that. */
-export async function restoreGuest(
-  command: AutopilotCommand,
-  autopilot: Autopilot,
-  service: ServiceSettings,
-  backup: FoundBackup,
-  flags: ChangeFlags & Chosen & {readonly as?: string | undefined; readonly 'in-place': boolean},
-): Promise<object> {
-  const choice = {inPlace: flags['in-place'], ...defined({as: flags.as})}
-  const isAway = parseBackupVolume(backup.id) === undefined
-  if (isAway && flags['dry-run'])
-    return command.present(choice, {text: `would bring ${backup.volume} back to the cluster, and restore it`})
-  if (isAway) command.progress.start(`bring ${backup.volume} back to the cluster`)
-  const {id, isBrought} = await command.unwrap(
-    withCopies(command, autopilot, {service, backup, flags}, async (one) =>
-      parseBackupVolume(one.id) === undefined
-        ? (await autopilot.part(GuestArchives).bringBack(service, one)).map((volume) => ({
-            id: volume,
-            isBrought: true,
-          }))
-        : ok({id: one.id, isBrought: false}),
-    ),
-  )
-  const plan = await command.unwrap(planGuestRestore(await command.unwrap(autopilot.cluster()), service, id, choice))
-  const recorded = autopilot.part(RestoreRuns).recorded(plan, service, {...choice, from: {...backup, id}})
-  const {target} = plan.prepared
-  const restored = await carryOut(command, recorded, flags, {
-    planned: () => restoreSteps(plan.prepared),
-    done: restoredText,
-    progress: `restore ${id}`,
-    ...(target !== undefined && {question: `Overwrite ${guestLabel(target)}?`, answer: nameOf(target)}),
-  })
-  // After a failure it stays, so that the restore can be continued.
-  const left = isBrought
-    ? (await autopilot.part(GuestArchives).remove(id)).map(() => undefined).unwrapOr(id)
-    : undefined
-  if (left !== undefined) await command.warning(`${left} is not needed any more, but could not be deleted`)
-  return restored
 }

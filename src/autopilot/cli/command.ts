@@ -1,8 +1,10 @@
+import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../cli/base-command.js'
+import {CommandError} from '../../cli/command-error.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
 import {exitCodeOfResults, failedText, previewsOf, showResults} from '../../cli/output/results.js'
@@ -19,16 +21,18 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {Autopilot, type FolderUse} from '../autopilot.js'
+import {Catalog} from '../catalog/catalog.js'
 import {Outbox} from '../channels/outbox.js'
-import {loadAutopilot, type AutopilotOptions} from '../file/load.js'
+import {BuiltInDrivers} from '../destinations/list.js'
+import {isDefaultFile, loadAutopilot, type AutopilotOptions} from '../file/load.js'
 import {AllGuests} from '../hosts/all-guests.js'
 import {Programs} from '../programs/program.js'
 import type {RunResult} from '../runs/service-runs.js'
-import {isGuestService} from '../services/list.js'
 import {unlistedGuests} from '../services/unlisted.js'
-import {copyTargets, type CopyTarget} from '../settings/copy.js'
 import {newServiceName} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
+import {withConfigFile} from '../settings/suggested-commands.js'
+import {copyTargets, isInCluster, type Target} from '../settings/target.js'
 import {Database} from '../state/database.js'
 import {HealthRecords} from '../state/health-records.js'
 import {trackTrial} from '../state/trial.js'
@@ -81,10 +85,10 @@ export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * Warning shown if the state cannot be written. Only commands that set it continue in this case, e.g. because a backup is more
-   * important than its record.
+   * Set by commands that continue in memory if the state database cannot be used, because a backup or a restore matters more than
+   * its record. The text tells the user what that means for this command.
    */
-  protected unrecorded: string | undefined = undefined
+  protected readonly unrecorded: string | undefined = undefined
   /** True for long work that nobody waits for: other programs go first. */
   protected readonly isPatient: boolean = false
   /**
@@ -93,9 +97,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    */
   protected readonly needsGuests: boolean | 'later' = true
   readonly #databases = new Map<string, Database>()
-  #unwritable: string | undefined
-  /** True after Ctrl-C at a question that follows the work of a run. */
-  #isCancelled = false
+  /** The warning that was shown because the state is in memory. */
+  #outage: string | undefined
   #file: string | undefined
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
@@ -108,6 +111,24 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** The flag `--file FILE` for suggested commands, or an empty text. */
   protected get fileWords(): string {
     return this.file === undefined ? '' : ` --file ${shellWord(this.file)}`
+  }
+
+  override note(text: string): void {
+    super.note(this.#withFile(text))
+  }
+
+  override warning(text: string): Promise<void> {
+    return super.warning(this.#withFile(text))
+  }
+
+  protected override catch(error: Error): Promise<void> {
+    if (!(error instanceof CommandError) || error.failure.hint === undefined) return super.catch(error)
+    return super.catch(new CommandError({...error.failure, hint: this.#withFile(error.failure.hint)}))
+  }
+
+  /** The flags may not be parsed yet, unless the config file was loaded. */
+  #withFile(text: string): string {
+    return this.#alone === undefined ? text : withConfigFile(text, this.file)
   }
 
   /** Returns the settings of the file. With `guests: all`, they include the guests of the cluster. */
@@ -160,21 +181,15 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.openWith(settings, folderUse)
   }
 
-  /** Opens the state again, because it could not be written before. */
-  protected reopen(folderUse: FolderUse): Promise<Autopilot> {
-    this.#databases.clear()
-    return this.open(folderUse)
-  }
-
   async #database(settings: AutopilotSettings): Promise<Database> {
     const folder = await this.stateFolder(settings)
     const known = this.#databases.get(folder)
     if (known !== undefined) return known
-    const onUnwritable = (problem: string): void => {
-      this.#unwritable = `cannot write to ${folder} (${problem}): ${this.unrecorded}. Check its free space and permissions`
-      void this.warning(this.#unwritable)
+    const onFallback = (problem: string): void => {
+      this.#outage = `${problem}; ${this.unrecorded}. Check the free space and permissions, or move the file away to start a new state database`
+      void this.warning(this.#outage)
     }
-    const database = this.unwrap(Database.open(folder, await loadSqlite(), this.unrecorded ? onUnwritable : undefined))
+    const database = this.unwrap(Database.open(folder, await loadSqlite(), this.unrecorded ? onFallback : undefined))
     this.onClose(() => database.close())
     if (database.damaged !== undefined)
       await this.warning(`the state database was damaged and is now ${database.damaged}; a new one was started`)
@@ -191,7 +206,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
-    const onHosts = settings.services.filter((service) => !isGuestService(service)).map(({name}) => name)
+    const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
     if (simulator.isOk()) trackTrial(database, {file: settings.file, onHosts}, simulator.value, timing.now())
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
@@ -201,14 +216,25 @@ export abstract class AutopilotCommand extends BaseCommand {
     ).withSimulation(simulation)
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
+    const catalog = new Catalog(database, settings.file, () => timing.now())
+    const names = settings.services.map(({name}) => name)
+    catalog.claim(names, (file) => fs.existsSync(file))
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const autopilot: Autopilot = new Autopilot({
-      ...{settings, folderUse, programs, timing, signal: this.signal},
+      settings,
+      folderUse,
+      programs,
+      timing,
+      signal: this.signal,
+      drivers: BuiltInDrivers,
+      ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
+      cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
       storageVariables: storageVariables(this.runtime.env),
       // Not in the state folder: if that is lost, its contents are restored from the signed backups.
       keyFile: path.join(secretsFolder(this.environment), 'backup-key'),
       state: new AutopilotState(database, () => timing.now(), process.pid),
       health: new HealthRecords(database),
+      catalog,
       connect: async () =>
         (await this.#connect(settings)).andTee((pve) => {
           isSimulator ||= latest?.simulatesHosts === true
@@ -227,7 +253,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** A file without a cluster keeps its real hosts, even if someone has made a simulator the current context. */
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
-    if (!monitoring.cluster && typed === undefined && !services.some((service) => isGuestService(service))) return false
+    if (!monitoring.cluster && typed === undefined && !services.some((service) => isInCluster(service))) return false
     // The password is not needed, and reading it may run a command.
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
     const found = await clusterContext(this.environment, cluster, typed)
@@ -261,22 +287,25 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /**
-   * Returns the copies of services in a place, or in all. Fails if there can be none, as nothing would be done without a word.
-   * @param isRead true if no copies are made, so that those of deleted guests count as well
+   * Returns the copy targets of services at one destination, or at all. Fails with `not-found` if a requested service or
+   * destination has none, because the command would otherwise silently do nothing.
+   * @param isRead true if no copies are made, so that the copies of deleted guests count as well
    */
   protected async copies(
     names: readonly string[],
-    place: string | undefined,
+    destination: string | undefined,
     isRead = false,
-  ): Promise<readonly CopyTarget[]> {
-    const services = (await this.services(names)).map((one) => (isRead && one.isGone ? {...one, backup: true} : one))
+  ): Promise<readonly Target[]> {
+    const services = await this.services(names)
     const settings = await this.autopilotFile()
-    const copies = place === undefined ? settings.copies : await this.named(settings.copies, [place], 'place')
-    const targets = copyTargets({copies, services})
-    const left = services.find((service) => !targets.some((target) => target.service === service))
-    if (left !== undefined && (names.length > 0 || (place !== undefined && targets.length === 0)))
-      this.fail('not-found', `${left.name} is not copied to ${place ?? 'any place'}`, {
-        hint: 'See backup.copies in the autopilot file',
+    const copies =
+      destination === undefined ? settings.copies : await this.named(settings.copies, [destination], 'destination')
+    const copied = services.filter(({backup, isGone}) => backup || (isRead && isGone))
+    const targets = copyTargets({copies}, copied)
+    const uncopied = services.find((service) => !targets.some((target) => target.service === service))
+    if (uncopied !== undefined && (names.length > 0 || (destination !== undefined && targets.length === 0)))
+      this.fail('not-found', `${uncopied.name} is not copied to ${destination ?? 'any destination'}`, {
+        hint: 'See backup.copies in the config file',
       })
     return targets
   }
@@ -284,7 +313,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async named<S extends {readonly name: string}>(
     services: readonly S[],
     names: readonly string[],
-    kind: 'place' | 'service' = 'service',
+    kind: 'destination' | 'service' = 'service',
   ): Promise<readonly S[]> {
     const {file, services: all} = await this.autopilotFile()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
@@ -306,25 +335,19 @@ export abstract class AutopilotCommand extends BaseCommand {
       const known = services.map((service) => service.name)
       return this.fail(
         failure('not-found', `${kind} "${name}" not found in ${file}`, {
-          hint: didYouMean(name, known) || `${kind === 'place' ? 'Places' : 'Services'}: ${known.join(', ') || 'none'}`,
+          hint:
+            didYouMean(name, known) ||
+            `${kind === 'destination' ? 'Destinations' : 'Services'}: ${known.join(', ') || 'none'}`,
         }),
       )
-    })
-  }
-
-  /** Asks during a run what `--accept-changes` answers in advance. */
-  protected readonly confirm = (question: string): ResultAsync<boolean, Failure> => {
-    this.progress.stop()
-    return this.prompt.confirm(question, '--accept-changes').orTee(({kind}) => {
-      this.#isCancelled = kind === 'interrupted'
     })
   }
 
   /** Sends waiting notifications. A failure causes only a warning, so the exit code of the command stays the same. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
-    if (this.#unwritable !== undefined) outbox.queue('disk_space_warning', 'state of the autopilot', this.#unwritable)
-    const kept = this.#unwritable === undefined ? '; they are kept for 72 hours' : ''
+    if (this.#outage !== undefined) outbox.queue('disk_space_warning', 'state of the autopilot', this.#outage)
+    const kept = this.#outage === undefined ? '; they are kept for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver())
       await this.warning(`cannot send messages to ${channel}: ${reason}${kept}`)
   }
@@ -361,8 +384,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     const isStopped = stopped === 'interrupted' || stopped === 'terminated'
     const [failed] = results.flatMap((one) => (one.ok ? [] : [one.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
-    const exitCode = isStopped ? EXIT_CODES[stopped] : this.#isCancelled ? EXIT_CODES.interrupted : code
-    // After the last backup, what was interrupted is the run that copies them.
+    const exitCode = isStopped ? EXIT_CODES[stopped] : code
+    // If the backup run has ended, the interrupt hit the copy run.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
@@ -380,7 +403,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Prints what a run would do with each service. */
   protected async preview<T extends object>(
     services: readonly ServiceSettings[],
-    plan: (service: ServiceSettings) => Promise<Result<T, Failure>>,
+    plan: (service: ServiceSettings) => PromiseLike<Result<T, Failure>>,
     textOf: (value: T) => string,
   ): Promise<object> {
     const planned = await fanOut(services, ({name}) => name, plan, {parallel: 4, signal: this.signal})
@@ -395,7 +418,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     {nothing = '', ...other}: {readonly nothing?: string; readonly more?: object; readonly exitCode?: number} = {},
   ): object {
     const lines = done.map((one) => (one.ok ? textOf(one.value, one.target) : failedLines(one)))
-    return showResults(this, done, requested, {text: lines.join('\n') || nothing}, other)
+    return showResults(this, done, requested, {text: this.#withFile(lines.join('\n')) || nothing}, other)
   }
 
   /** Names the guests that the autopilot file doesn't have. Whether the cluster answers is said elsewhere. */

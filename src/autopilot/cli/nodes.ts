@@ -7,7 +7,9 @@ import {journalsOf} from '../../config/drain-journals.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
-import {mostBackupAge} from '../backup/status.js'
+import {maxBackupAge} from '../catalog/schedule.js'
+import {knownBackups} from '../jobs/backups.js'
+import {primaryTargets} from '../settings/target.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../nodes/service.js'
 import {bootId} from '../state/holder.js'
 import {updatesText} from '../updates/found.js'
@@ -22,10 +24,10 @@ export async function upgradingNodes(
   context: ContextSettings,
   environment: AppEnvironment,
 ): Promise<Result<NodeUpgradeService, Failure>> {
-  const {installation, programs, settings, state, timing} = autopilot
+  const {installation, programs, settings, timing} = autopilot
   const pve = await autopilot.cluster()
   if (pve.isErr()) return err(pve.error)
-  const backups = settings.services.flatMap(({name}) => state.backups(name))
+  const backups = primaryTargets(settings).flatMap((target) => knownBackups(autopilot, target))
   return pve.map(
     (connected) =>
       new NodeUpgradeService(connected, {
@@ -36,8 +38,8 @@ export async function upgradingNodes(
           run: environment.unique(),
         },
         waitOptions: () => installation.waitOptions(TIMEOUT_MS),
-        mostBackupAgeSeconds: mostBackupAge(settings, timing.now()),
-        doubted: new Set(backups.filter((one) => one.state !== 'verified').map(({id}) => id)),
+        mostBackupAgeSeconds: maxBackupAge(settings, timing.now()),
+        doubted: new Set(backups.filter((backup) => backup.state !== 'verified').map(({id}) => id)),
       }),
   )
 }

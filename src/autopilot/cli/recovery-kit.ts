@@ -8,12 +8,11 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
-import {shareOf} from '../backup/places.js'
-import {withoutLogin} from '../backup/restic/repository.js'
-import {repositoryLogins, smallText} from '../copies/passwords.js'
-import {copyTargets} from '../settings/copy.js'
-import {isGuestService} from '../services/list.js'
+import {repositoryLogins, smallText} from '../recovery/passwords.js'
+import {withoutLogin} from '../settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
+import {copyTargets, isInCluster, PRIMARY} from '../settings/target.js'
+import {shareOf} from '../state/backup-folder.js'
 import {sshInKit} from './recovery-ssh.js'
 import {storagesInKit} from './recovery-storages.js'
 
@@ -50,8 +49,8 @@ export async function recoveryKit(
   const logins = await repositoryLogins(autopilot)
   if (logins.isErr()) return err(logins.error)
   const stored = settings.services.filter((service) => service.backup)
-  const places = [{name: 'backup', backup: settings.backup}, ...settings.copies]
-  const files = places.map(({backup, name}) => fileOfPlace(name, backup, logins.value.get(name)))
+  const destinations = [{name: PRIMARY, backup: settings.backup}, ...settings.copies]
+  const files = destinations.map(({backup, name}) => destinationInKit(name, backup, logins.value.get(name)))
   const {keyFile} = autopilot.installation
   const key = keyFile !== undefined && fs.existsSync(keyFile) ? fs.readFileSync(keyFile, 'utf8') : undefined
   const [main, ...others] = files.map(({keys}) => keys)
@@ -59,9 +58,9 @@ export async function recoveryKit(
   const jobs = settings.copies.flatMap(({backup: {server}, name}) =>
     server === undefined ? [] : {name, target_server: server.server, target_datastore: server.datastore},
   )
-  const hasGuests = cluster !== undefined && stored.some((service) => isGuestService(service))
+  const hasGuests = cluster !== undefined && stored.some((service) => isInCluster(service))
   const storages = hasGuests ? await storagesInKit(autopilot) : {files: [], keys: {}, missing: [], steps: []}
-  const ssh = await sshInKit(places, autopilot.programs)
+  const ssh = await sshInKit(destinations, autopilot.programs)
   const document = new Document({
     backup: {
       ...main,
@@ -70,19 +69,19 @@ export async function recoveryKit(
     },
     services: stored.map((service) => fileOfService(service)),
   })
+  const targets = copyTargets(settings, stored)
+  const servicesAt = (name: string): string[] =>
+    name === PRIMARY
+      ? stored.map((service) => service.name)
+      : targets.filter(({destination}) => destination.name === name).map(({service}) => service.name)
   return ok({
-    ...{computer: os.hostname(), at: new Date(timing.now()).toISOString()},
-    places: places.map(({backup, name}) => ({
-      ...{name, address: addressOf(backup)},
-      services: (name === 'backup'
-        ? stored
-        : copyTargets(settings, ({place}) => place.name === name).map(({service}) => service)
-      ).map((service) => service.name),
-    })),
+    computer: os.hostname(),
+    at: new Date(timing.now()).toISOString(),
+    places: destinations.map(({backup, name}) => ({name, address: addressOf(backup), services: servicesAt(name)})),
     files: [
       {name: FILE, text: document.toString({lineWidth: 0})},
       ...(key === undefined ? [] : [{name: KEY, text: key}]),
-      ...files.flatMap((place) => place.files.map(({name, text}) => ({name, text}))),
+      ...files.flatMap((destination) => destination.files.map(({name, text}) => ({name, text}))),
       ...storages.files,
       ...ssh.files,
     ],
@@ -97,18 +96,18 @@ export async function recoveryKit(
         ? []
         : [
             {
-              why: 'Install the key that shows that the backups are yours, and unchanged',
+              why: 'Install the key that verifies the signatures of your backups',
               command: `install -D -m 600 ${KEY} ~/.config/homelab/secrets/${KEY}`,
             },
           ]),
       ...ssh.steps,
-      {why: 'See what is there', command: `homelab autopilot backup list --file ${FILE}`},
+      {why: 'List the backups', command: `homelab autopilot backup list --file ${FILE}`},
       ...stored.map((service) => ({why: `Restore ${service.name}`, command: restoreCommand(service)})),
     ],
   })
 }
 
-function fileOfPlace(
+function destinationInKit(
   name: string,
   {backend, nodePaths, path: folder, repository, root, server, storage}: BackupSettings,
   login: Readonly<Record<string, string>> | undefined,
@@ -119,20 +118,21 @@ function fileOfPlace(
     const text = smallText(value)
     return text === undefined ? [] : {key, name: `${name}-${key}${path.extname(value)}`, text}
   })
-  const here = new Map(named.map((one) => [one.key, `./${one.name}`]))
+  const here = new Map(named.map((entry) => [entry.key, `./${entry.name}`]))
   const lines = Object.entries(variables).map(([key, value]) => `${key}=${quoted(here.get(key) ?? value)}\n`)
   const file = isRemote && lines.length > 0 ? `${name}.env` : undefined
-  // In the autopilot file, this would be a variable that nobody fills in.
+  // The config file would expand ${NAME} in a password as a variable.
   const ownFile = password !== undefined && /\$\{\w+\}/.test(password) ? `${name}.password` : undefined
   return {
     keys: defined({
-      // Named in any case, as copies would otherwise have that of the backups.
-      ...{storage, root, backend: root === undefined && repository === undefined ? undefined : backend},
-      ...{
-        repository: repository === undefined ? undefined : address,
-        repository_password: ownFile ? undefined : password,
-      },
-      ...{repository_password_file: ownFile, environment_file: file},
+      storage,
+      root,
+      // Always set, because a copy would otherwise inherit the backend of the primary destination.
+      backend: root === undefined && repository === undefined ? undefined : backend,
+      repository: repository === undefined ? undefined : address,
+      repository_password: ownFile ? undefined : password,
+      repository_password_file: ownFile,
+      environment_file: file,
       proxmox_backup_server: server,
       direct_storage:
         folder === undefined && Object.keys(nodePaths).length === 0
@@ -146,34 +146,43 @@ function fileOfPlace(
   }
 }
 
-/** Returns a value for a file with variables, which knows three kinds of quotes and no way to escape them. */
+/** Quotes a value for an environment file, which has three kinds of quotes and no escapes. */
 function quoted(value: string): string {
-  const quote = ["'", '`', '"'].find((one) => !value.includes(one)) ?? ''
+  const quote = ["'", '`', '"'].find((candidate) => !value.includes(candidate)) ?? ''
   return `${quote}${value}${quote}`
 }
 
 /** Returns the keys of a service that matter for a restore. */
-function fileOfService({compose, domain, host, name, paths, plugin, storage, type, vmid}: ServiceSettings): object {
+function fileOfService(service: ServiceSettings): object {
+  const {compose, domain, host, name, paths, plugin, restorePaths, storage, type, vmid} = service
   return defined({
-    ...{name, type, vmid, storage, compose, domain, plugin: plugin?.name},
+    name,
+    type,
+    vmid,
+    storage,
+    compose,
+    domain,
+    plugin: plugin?.name,
     host: host && (host.port === undefined ? host.destination : `${host.destination}:${host.port}`),
-    backup_paths: paths.length === 0 ? undefined : paths,
+    backup_paths: paths.length === 0 ? restorePaths : paths,
   })
 }
 
 function addressOf({path: folder, repository, root, server, storage}: BackupSettings): string {
   const share = root === undefined ? undefined : shareOf(root)
-  const places = [
+  const addresses = [
     root && (share === undefined ? root : `${root} (${share})`),
-    ...[repository && withoutLogin(repository), storage && `storage ${storage} of the cluster`],
-    ...[server && `datastore ${server.datastore} of ${server.server}`, folder && `${folder} on the nodes`],
+    repository && withoutLogin(repository),
+    storage && `storage ${storage} of the cluster`,
+    server && `datastore ${server.datastore} of ${server.server}`,
+    folder && `${folder} on the nodes`,
   ]
-  return places.filter((one) => one !== undefined).join(', ')
+  return addresses.filter((address) => address !== undefined).join(', ')
 }
 
 function restoreCommand(service: ServiceSettings): string {
   const words = ['homelab', 'autopilot', 'backup', 'restore', service.name, '--file', FILE]
-  return shellLine(isGuestService(service) ? words : [...words, '--to', `./${service.name}`])
+  return shellLine(isInCluster(service) ? words : [...words, '--to', `./${service.name}`])
 }
 
 /** Makes sure that nobody else can read the file that the kit is written to. */
@@ -189,11 +198,11 @@ export function protectOutput(): void {
 export const PRIVATE = 'Keep it in another building than your computers. Anyone who has it can read your backups.'
 
 /** Returns the paragraphs at the end of the page. */
-export function lastWords(missing: readonly string[]): string[] {
+export function closingNotes(missing: readonly string[]): string[] {
   return [
-    'The newest backup is taken from the nearest place that has it. To choose one, add e.g. --from cloud.',
+    'A restore uses the nearest destination that has the newest backup. To choose one, add e.g. --from cloud.',
     `For a service that is newer than this page, add it to ${FILE}: {name: NAME, type: generic, backup: false}, or with type vm or lxc.`,
-    ...missing.map((one) => `This page lacks ${one}.`),
+    ...missing.map((item) => `This page lacks ${item}.`),
   ]
 }
 
@@ -208,6 +217,6 @@ export function kitMarkdown({at, computer, files, missing, places, steps}: Kit):
     ...files.flatMap(({name, text}) => [`\`${name}\`:`, `\`\`\`\n${text.trimEnd()}\n\`\`\``]),
     'Then run, in this folder:',
     steps.map(({command, why}, index) => `${index + 1}. ${why}: \`${command}\``).join('\n'),
-    ...lastWords(missing),
+    ...closingNotes(missing),
   ].join('\n\n')
 }

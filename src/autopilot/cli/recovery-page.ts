@@ -1,8 +1,8 @@
 import encodeQr from 'qr'
-import {lastWords, type Kit} from './recovery-kit.js'
+import {closingNotes, type Kit} from './recovery-kit.js'
 
 /** Bytes in one code, few enough that a phone can read it from paper. */
-const MOST_BYTES = 900
+const MAX_BYTES = 900
 
 const escaped = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
@@ -37,7 +37,7 @@ ${files.map(({name, text}) => `<p><code>${escaped(name)}</code>:</p><pre>${escap
 ${codes.join('\n')}
 <p>Then run, in this folder:</p>
 <ol>${steps.map(({command, why}) => `<li>${escaped(why)}: <code>${escaped(command)}</code></li>`).join('')}</ol>
-${lastWords(missing)
+${closingNotes(missing)
   .map((text) => `<p>${escaped(text)}</p>`)
   .join('\n')}
 </html>
@@ -49,7 +49,7 @@ function partsOf(text: string): string[] {
   const parts = ['']
   for (const line of text.split(/(?<=\n)/)) {
     const last = parts.at(-1) ?? ''
-    if (last !== '' && Buffer.byteLength(last + line) > MOST_BYTES) parts.push(line)
+    if (last !== '' && Buffer.byteLength(last + line) > MAX_BYTES) parts.push(line)
     else parts[parts.length - 1] = last + line
   }
 

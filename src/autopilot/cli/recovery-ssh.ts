@@ -2,13 +2,13 @@ import os from 'node:os'
 import path from 'node:path'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
-import {smallText} from '../copies/passwords.js'
+import {smallText} from '../recovery/passwords.js'
 import type {Programs} from '../programs/program.js'
 import type {BackupSettings} from '../settings/settings.js'
 
 const FILE = 'ssh-config'
 const HOSTS = 'ssh-known-hosts'
-/** Keys with the usual names, like those that ssh offers to every host, open much more than the backups, so they are not put on paper. */
+/** Default SSH keys give access to much more than the backups, so the kit never contains them. */
 const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
 /** `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab` */
 const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
@@ -19,13 +19,13 @@ interface SshInKit {
   readonly missing: readonly string[]
 }
 
-/** Returns how a new computer can log in to the repositories that are reached by SSH, with what only the settings of SSH here say. */
+/** Returns the SSH settings, keys and host keys that a new machine needs for the SFTP repositories. */
 export async function sshInKit(
-  places: readonly {readonly name: string; readonly backup: BackupSettings}[],
+  destinations: readonly {readonly name: string; readonly backup: BackupSettings}[],
   programs: Programs,
 ): Promise<SshInKit> {
   const found = await Promise.all(
-    places.map(async ({backup, name}) => {
+    destinations.map(async ({backup, name}) => {
       const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
       if (login === undefined) return []
       const port = isUrl ? typed : undefined
@@ -60,8 +60,8 @@ export async function sshInKit(
   )
   const all = found.flat()
   const added = [
-    {name: FILE, why: 'Know the hosts', to: 'config', lines: all.flatMap(({settings}) => settings)},
-    {name: HOSTS, why: 'Recognise the hosts', to: 'known_hosts', lines: all.flatMap(({hosts}) => hosts)},
+    {name: FILE, why: 'Add the SSH settings', to: 'config', lines: all.flatMap(({settings}) => settings)},
+    {name: HOSTS, why: 'Add the SSH host keys', to: 'known_hosts', lines: all.flatMap(({hosts}) => hosts)},
   ].filter(({lines}) => lines.length > 0)
   return {
     files: [
@@ -80,12 +80,12 @@ type SshSettings = (key: string) => string[]
 
 /** Returns the settings of SSH for a host. */
 async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
-  const args = ['-G', '-T', ...words.map((one) => one.replaceAll(/[[\]]/g, ''))]
+  const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
   const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
   return (key) => lines.flatMap((line) => (line.startsWith(`${key} `) ? line.slice(key.length + 1) : []))
 }
 
-/** Returns the lines of known_hosts by which this computer recognises a host. */
+/** Returns a host's lines in known_hosts. */
 async function hostKeys(valuesOf: SshSettings, programs: Programs): Promise<string[]> {
   const [[host = ''], [port], [files = '']] = [valuesOf('hostname'), valuesOf('port'), valuesOf('userknownhostsfile')]
   const [name = port === '22' ? host : `[${host}]:${port}`] = valuesOf('hostkeyalias')

@@ -9,7 +9,16 @@ import {asRoot} from '../programs/guest-programs.js'
 
 /** The options of storages on servers that a new cluster needs; each is also a flag. */
 const OPTIONS = [
-  ...['server', 'port', 'datastore', 'namespace', 'export', 'share', 'subdir', 'domain', 'username', 'fingerprint'],
+  'server',
+  'port',
+  'datastore',
+  'namespace',
+  'export',
+  'share',
+  'subdir',
+  'domain',
+  'username',
+  'fingerprint',
 ] as const
 /** $1: the file with a key or password */
 const PRINT = 'cat "$1" 2>/dev/null || test ! -e "$1"'
@@ -34,16 +43,24 @@ export async function storagesInKit(autopilot: Autopilot): Promise<StoragesInKit
     used.map(async (storage) => {
       const {options, storage: name, type} = storage
       const read = async (end: string) =>
-        type === 'pbs' ? readOnNode(autopilot, pve._unsafeUnwrap(), placeOf(name, end)) : ''
+        type === 'pbs' && pve.isOk() ? readOnNode(autopilot, pve.value, secretFile(name, end)) : ''
       const [password, saved] = [await read('pw'), await read('enc')]
       const key = saved ?? (options['encryption-key'] === undefined ? '' : undefined)
       const secrets = [
         {what: 'password', end: 'pw', text: password},
         {what: 'encryption key', end: 'enc', text: key},
       ]
-      const flags = OPTIONS.flatMap((one) => (options[one] === undefined ? [] : [`--${one}`, String(options[one])]))
+      const flags = OPTIONS.flatMap((option) =>
+        options[option] === undefined ? [] : [`--${option}`, String(options[option])],
+      )
       const command = shellLine([
-        ...['homelab', 'proxmox', 'storage', 'add', type, name, ...flags],
+        'homelab',
+        'proxmox',
+        'storage',
+        'add',
+        type,
+        name,
+        ...flags,
         ...(type === 'pbs' ? [] : ['--content', 'backup']),
         ...(key === '' ? [] : ['--encryption-key-file', `${name}.enc`]),
       ])
@@ -51,7 +68,7 @@ export async function storagesInKit(autopilot: Autopilot): Promise<StoragesInKit
         files: secrets.flatMap(({end, text}) => (text ? {name: `${name}.${end}`, text} : [])),
         keys: key ? [[name, String(options['encryption-key'])] as const] : [],
         missing: secrets.flatMap(({end, text, what}) =>
-          text === undefined ? `the ${what} of ${name}: copy ${placeOf(name, end)} from a node` : [],
+          text === undefined ? `the ${what} of ${name}: copy ${secretFile(name, end)} from a node` : [],
         ),
         step: {
           why: `Add the storage ${name}`,
@@ -68,7 +85,7 @@ export async function storagesInKit(autopilot: Autopilot): Promise<StoragesInKit
   }
 }
 
-const placeOf = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`
+const secretFile = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`
 
 /** Returns a file that all nodes have; empty if there is none, undefined if it cannot be read. */
 async function readOnNode(autopilot: Autopilot, pve: Pve, file: string): Promise<string | undefined> {

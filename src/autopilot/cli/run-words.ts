@@ -1,32 +1,30 @@
 import {asTime} from '../../cli/output/human.js'
-import type {Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
-import {formatDuration} from '../../domain/time/duration.js'
-import type {FoundBackup} from '../backup/check.js'
-import type {BackupPreview, ServiceResult} from '../backup/runs.js'
-import type {CopyResult} from '../copies/runs.js'
+import {quoted} from '../catalog/changes/wording.js'
+import type {BackupPreview, ServiceResult} from '../jobs/backup.js'
+import type {CopyResult} from '../jobs/replicate.js'
 import {upgradedText, type UpgradedNode} from '../nodes/runs.js'
-import type {Restored} from '../backup/restore-runs.js'
-import {restoredText} from '../../cli/backup/restore-text.js'
-import type {RestoreTestResult, TestPreview} from '../restore-tests/runs.js'
+import type {Restored, TestGuest} from '../catalog/restorer.js'
+import {testOutcome, type RestoreTestResult, type TestPreview} from '../restore-tests/runs.js'
 import type {PowerResult} from '../runs/power.js'
 import type {Rollback} from '../runs/rollbacks.js'
 import type {UpdateResult} from '../runs/updates.js'
-import type {ServiceSettings} from '../settings/settings.js'
 import type {WayBack} from '../settings/update.js'
 import {updatesText} from '../updates/found.js'
-import {leftOutText} from '../settings/parts.js'
+import {leftOutText} from '../settings/component.js'
+import {findingLines} from './findings.js'
 import type {RunWords} from './command.js'
 
 export const BACKUPS: RunWords<ServiceResult> = {
   title: 'back up services',
-  done({backup, copies = [], deleted, leftOut = [], service, sizeBytes, warnings = []}) {
+  done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${deleted.length} old deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
-    return withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${backup}${copied}${pruned}`, [
-      ...leftOut.map((part) => leftOutText(part)),
-      ...warnings,
+    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${backup}${copied}${pruned}`, [
+      ...leftOut.map((component) => leftOutText(component)),
+      ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(warning)))),
     ])
+    return [text, ...findings.flatMap((finding) => findingLines(finding))].join('\n  ')
   },
   nothing: 'nothing to back up',
 }
@@ -38,7 +36,7 @@ export const COPIES: RunWords<CopyResult> = {
     const what = isNew ? `copied to ${place}` : `is in ${place}`
     return withWarnings(`${service}: ${backup} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },
-  nothing: 'nothing to copy: the autopilot file has no backup.copies for these services',
+  nothing: 'nothing to copy: the config file has no backup.copies for these services',
 }
 
 export const UPDATES: RunWords<UpdateResult> = {
@@ -66,17 +64,14 @@ export const STOPS: RunWords<PowerResult> = {title: 'stop services', done: chang
 
 export const RESTORES: RunWords<Restored> = {
   title: 'restore services',
-  done: (one) =>
-    'vmid' in one
-      ? restoredText(one)
-      : `${one.service}: restored ${one.backup}${one.target === '/' ? '' : ` to ${one.target}`}`,
+  done: ({summary}) => summary,
   nothing: 'nothing to restore',
 }
 
 export const RESTORE_TESTS: RunWords<RestoreTestResult> = {
   title: 'test restores',
-  done: ({backup, checks, place, seconds, service}) =>
-    `${service}: ${backup}${place === undefined ? '' : ` in ${place}`} works after ${formatDuration(seconds)} (${checks.join(', ')})`,
+  done: ({backup, checks, place, service, ...result}) =>
+    `${service}: ${backup}${place === undefined ? '' : ` in ${place}`} ${testOutcome(result)} (${checks.join(', ')})`,
   nothing: 'nothing to test',
 }
 
@@ -103,19 +98,10 @@ export function rollbackText(service: string, {time}: WayBack): string {
   return `Return ${service} to its state of ${asTime(new Date(time).toISOString())}`
 }
 
-export function filesText({host, name}: ServiceSettings): string {
-  return `the files of ${name} on ${host?.destination ?? 'this computer'}`
-}
-
-/** Describes a planned restore of files. */
-export function fileRestoreText(service: ServiceSettings, {id}: FoundBackup, target: string | undefined): string {
-  return `would restore ${id} ${target === undefined ? `over ${filesText(service)}` : `to ${target}`}`
-}
-
 function withWarnings(text: string, warnings: readonly string[]): string {
   return [text, ...warnings.map((warning) => `  warning: ${warning}`)].join('\n')
 }
 
-export function sweptText({name, vmid}: Guest): string {
-  return `deleted the test guest ${name ?? vmid} of an earlier run`
+export function sweptText({name}: TestGuest): string {
+  return `deleted the test guest ${name} of an earlier run`
 }

@@ -71,15 +71,27 @@ export function namesOf(host: string, names: readonly string[], interfaces = os.
   return usable.length === 0 ? ['localhost'] : usable.map(({address}) => address)
 }
 
-/** Returns the token for the dashboard, which stays the same after a restart. */
-export function readToken(file: string, {uid, unique}: Pick<AppEnvironment, 'uid' | 'unique'>): string {
-  // A token that other users can read, or have put there, is replaced.
-  const {mode = 0, uid: owner} = fs.statSync(file, {throwIfNoEntry: false}) ?? {}
-  const isOurs = owner !== undefined && (mode & 0o077) === 0 && owner === (uid ?? owner)
-  const known = isOurs ? fs.readFileSync(file, 'utf8').trim() : ''
-  if (TOKEN.test(known)) return known
+/**
+ * Returns the token for the dashboard, which stays the same after a restart.
+ * @param onUnsaved called if the token file cannot be used. The daemon still starts, because backups do not need the dashboard.
+ */
+export function readToken(
+  file: string,
+  {uid, unique}: Pick<AppEnvironment, 'uid' | 'unique'>,
+  onUnsaved?: (problem: string) => void,
+): string {
   const token = randomBytes(32).toString('base64url')
-  replaceFile(file, `${token}\n`, unique())
+  try {
+    // A token that other users can read, or have put there, is replaced.
+    const {mode = 0, uid: owner} = fs.statSync(file, {throwIfNoEntry: false}) ?? {}
+    const isOurs = owner !== undefined && (mode & 0o077) === 0 && owner === (uid ?? owner)
+    const known = isOurs ? fs.readFileSync(file, 'utf8').trim() : ''
+    if (TOKEN.test(known)) return known
+    replaceFile(file, `${token}\n`, unique())
+  } catch (error) {
+    onUnsaved?.(`cannot save the dashboard token in ${file}: ${(error as Error).message}. Fix that and restart`)
+  }
+
   return token
 }
 

@@ -1,22 +1,26 @@
 import {setMaxListeners} from 'node:events'
 import type {Result} from 'neverthrow'
+import {DAY_MS} from '../../domain/time/duration.js'
 import type {ServiceChecks, ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
-import {isUnwritable} from '../state/database.js'
 import type {Autopilot} from '../autopilot.js'
-import {BackupCheck} from '../backup/check.js'
-import type {RestoreOrder} from '../backup/restore-runs.js'
+import {allCopyTargets} from '../jobs/replicate.js'
+import {refreshTargets} from '../jobs/scrub.js'
+import {primaryTargets} from '../settings/target.js'
+import type {RestoreOrder} from '../jobs/restore.js'
 import {Outbox} from '../channels/outbox.js'
 import {Examination} from '../monitoring/examination.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Heartbeat} from './heartbeat.js'
+import {StateOutage} from './state-outage.js'
 import {DaemonRuns, type AskedWork, type Work} from './runs.js'
 
 const DELIVERY_MS = 15_000
+/** Interval at which a daemon whose state is in memory tries the database file again. */
+const RECONNECT_MS = 15_000
 /** Interval of the checks whether the backups still exist. */
-const LOOK_MS = 15 * 60_000
-const DAY_MS = 24 * 3_600_000
+const SCAN_MS = 15 * 60_000
 /** Number of intervals of the health checks between two examinations of the cluster, and of one with problems, which somebody may be solving. */
 const EXAMINED = 60
 const EXAMINED_AGAIN = 5
@@ -37,8 +41,7 @@ export class Daemon {
   private readonly runs: DaemonRuns
   private readonly started = new Set<Promise<void>>()
   private examinedAt = Number.NEGATIVE_INFINITY
-  /** When users were last told that the state cannot be written. */
-  private reportedAt = Number.NEGATIVE_INFINITY
+  private readonly outage: StateOutage
 
   /**
    * @param log writes a line to the log of the system
@@ -50,6 +53,7 @@ export class Daemon {
     private readonly changed: () => Promise<Autopilot | undefined> = async () => undefined,
   ) {
     this.runs = new DaemonRuns(autopilot, log)
+    this.outage = new StateOutage(autopilot, log)
   }
 
   private get outbox(): Outbox {
@@ -110,12 +114,13 @@ export class Daemon {
     await Promise.all([
       this.scheduled(current, signal),
       this.every(DELIVERY_MS, current, () => this.outbox.deliver()),
-      this.every(LOOK_MS, current, () => this.autopilot.anew().part(BackupCheck).look(settings.services)),
+      this.every(RECONNECT_MS, current, () => this.outage.check()),
+      this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.anew(), primaryTargets(settings))),
       ...(settings.copies.length === 0
         ? []
         : [
-            this.every(LOOK_MS, current, () => this.runs.lookAtCopies()),
-            this.every(COPY_MS, current, async () => this.begin(this.runs.copies(LOOK_MS), signal)),
+            this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.anew(), allCopyTargets(this.autopilot))),
+            this.every(COPY_MS, current, async () => this.begin(this.runs.copies(SCAN_MS), signal)),
           ]),
       ...(settings.monitoring.cluster
         ? [this.every(Math.min(DAY_MS, settings.monitoring.intervalMs * EXAMINED_AGAIN), current, () => this.examine())]
@@ -170,7 +175,9 @@ export class Daemon {
     const {timing} = this.autopilot
     let again = timing.now() + AGAIN_MS
     while (!current.aborted) {
-      for (const job of this.runs.jobs) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
+      // An update needs a durable record of its rollback point, and a restore test one of its temporary guest.
+      const jobs = this.runs.jobs.filter(({name}) => name === 'backup' || !this.autopilot.state.isTemporary)
+      for (const job of jobs) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
       const now = timing.now()
       // The limit matters if the clock was set back.
       if (now >= again || again > now + AGAIN_MS) {
@@ -178,7 +185,8 @@ export class Daemon {
         await this.attempt('resume', async () => this.begin(this.runs.left(false), signal))
       }
 
-      await timing.sleep(Math.min(MOST_SLEEP_MS, Math.max(1, this.runs.next - now)), current)
+      const untilNextMs = this.autopilot.state.isTemporary ? RECONNECT_MS : Math.max(1, this.runs.next - now)
+      await timing.sleep(Math.min(MOST_SLEEP_MS, untilNextMs), current)
     }
   }
 
@@ -216,16 +224,6 @@ export class Daemon {
       await work()
     } catch (error) {
       this.log(`${name}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`)
-      if (isUnwritable(error)) await this.reportUnwritable(error as Error)
     }
-  }
-
-  private async reportUnwritable({message}: Error): Promise<void> {
-    const {settings, timing} = this.autopilot
-    const now = timing.now()
-    if (Math.abs(now - this.reportedAt) < settings.cooldownMs) return
-    this.reportedAt = now
-    const text = `nothing is backed up, updated or checked until the state can be written again: ${message}`
-    await this.outbox.sendUnrecorded('disk_space_warning', 'state of the autopilot', text)
   }
 }

@@ -1,13 +1,11 @@
 import {ok, type Result} from 'neverthrow'
-import {reportOverdue} from '../copies/overdue.js'
-import {copyTargets} from '../settings/copy.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../autopilot.js'
-import type {RestoreOrder} from '../backup/restore-runs.js'
-import {serviceStatus} from '../backup/status.js'
+import type {RestoreOrder} from '../jobs/restore.js'
+import {refreshTargets} from '../jobs/scrub.js'
 import {Outbox} from '../channels/outbox.js'
 import type {RunResult} from '../runs/service-runs.js'
 import type {Run, Step} from '../state/state.js'
@@ -67,7 +65,7 @@ export class DaemonRuns {
           const run = saved.length > 0 ? this.runs().backup.plan(saved, true) : undefined
           return async (signal) => {
             if (run !== undefined) await this.carryOut('backup', run, signal)
-            this.reportStale()
+            await refreshTargets(this.autopilot.anew(), [])
           }
         },
       },
@@ -205,21 +203,16 @@ export class DaemonRuns {
       )
   }
 
-  /** Looks for the copies of backups in all places. */
-  async lookAtCopies(): Promise<void> {
-    await this.runs().copy.look(copyTargets(this.autopilot.settings))
-  }
-
   /**
    * Returns the copies that are due, by their place: one that does not answer must not hold up the others.
    * @param pauseMs time until the next attempt after a failure
    */
   copies(pauseMs: number): Work[] {
     const copies = this.runs().copy
-    const due = copies.due(pauseMs).filter(({place}) => !this.copying.has(place.name))
-    return [...new Set(due.map(({place}) => place.name))].map((name) => {
+    const due = copies.due(pauseMs).filter(({destination}) => !this.copying.has(destination.name))
+    return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
       this.copying.add(name)
-      const run = copies.plan(due.filter(({place}) => place.name === name))
+      const run = copies.plan(due.filter(({destination}) => destination.name === name))
       const work = (signal: AbortSignal): Promise<void> =>
         this.carryOut('copy', run, signal).finally(() => this.copying.delete(name))
       return {name: `copy to ${name}`, work}
@@ -260,20 +253,6 @@ export class DaemonRuns {
       if (found.isErr()) this.log(`update --check ${service.name}: ${found.error.message}`)
       if (!state.updating().has(service.name)) await update.tidy(service)
     }
-  }
-
-  private reportStale(): void {
-    const {settings, state, timing} = this.autopilot
-    // What has just failed, or waits for the cluster, was reported with its reason.
-    const isKnown = (name: string): boolean => (state.lastStep(name, 'backup')?.outcome ?? 'ok') !== 'ok'
-    const stale = serviceStatus(settings, state, timing.now()).filter(
-      ({backup, name}) => backup === 'stale' && !isKnown(name),
-    )
-    state.transaction(() => {
-      for (const {backupTime, name} of stale)
-        this.autopilot.part(Outbox).queue('backup_stale', name, `the last verified backup is of ${backupTime}`)
-    })
-    reportOverdue(this.autopilot)
   }
 }
 

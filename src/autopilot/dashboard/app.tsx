@@ -12,7 +12,7 @@ import {ClusterView} from './cluster-view.js'
 import {configurationText} from './configuration.js'
 import {EstimateView} from './estimate-view.js'
 import {Facts, RANGES, type Range} from './facts.js'
-import {addFiles} from './files.js'
+import {addFiles, hasFiles} from './files.js'
 import {formKeyOf, guard} from './guard.js'
 import {Metrics} from './metrics.js'
 import type {Autopilot} from '../autopilot.js'
@@ -110,6 +110,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
         <ServicePage
           service={service}
           actions={actionsFor(autopilot, site, service.name)}
+          hasFiles={hasFiles(autopilot, service.name)}
           push={pushUrl(c)}
           clock={clock()}
         />,

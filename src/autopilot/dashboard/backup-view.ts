@@ -1,5 +1,6 @@
 import type {Autopilot} from '../autopilot.js'
-import {BackupCheck} from '../backup/check.js'
+import {refreshTargets} from '../jobs/scrub.js'
+import {primaryTargets} from '../settings/target.js'
 
 const FRESH_MS = 60_000
 /** Maximum time that a page waits for the storages. Backups that were not seen by then are shown as unknown. */
@@ -7,7 +8,7 @@ const PATIENCE_MS = 2000
 
 /** Updates the data about stored backups, at most once a minute, and only when a page is requested. */
 export class BackupView {
-  #last: {readonly at: number; readonly look: Promise<void>} | undefined
+  #last: {readonly at: number; readonly scan: Promise<void>} | undefined
 
   constructor(
     private readonly autopilot: Autopilot,
@@ -18,12 +19,12 @@ export class BackupView {
     const {settings, timing} = this.autopilot
     const now = timing.now()
     if (this.#last === undefined || now - this.#last.at >= FRESH_MS) {
-      const look = this.autopilot.anew().part(BackupCheck).look(settings.services).catch(this.onError)
-      this.#last = {at: now, look}
+      const scan = refreshTargets(this.autopilot.anew(), primaryTargets(settings), 0).catch(this.onError)
+      this.#last = {at: now, scan}
     }
 
     let timer: NodeJS.Timeout | undefined
-    await Promise.race([this.#last.look, new Promise((resolve) => (timer = setTimeout(resolve, PATIENCE_MS)))])
+    await Promise.race([this.#last.scan, new Promise((resolve) => (timer = setTimeout(resolve, PATIENCE_MS)))])
     clearTimeout(timer)
   }
 }

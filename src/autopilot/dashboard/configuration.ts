@@ -1,13 +1,13 @@
 import {Document, isCollection, visit} from 'yaml'
 
-import {withoutLogin} from '../backup/restic/repository.js'
 import {kindOf} from '../checks/probe.js'
+import {withoutLogin} from '../settings/location.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../settings/notification.js'
 import type {
   AutopilotSettings,
   BackupSettings,
   Channel,
-  CopyPlace,
+  DestinationSettings,
   HypervisorLogin,
   MonitoringSettings,
   RestoreTestSettings,
@@ -88,7 +88,17 @@ function loginOf({endpoints, password, username, ...rest}: HypervisorLogin): obj
 
 function storageOf(backup: BackupSettings): object {
   const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
-  const {fallbackCompression: _fallback, retention, root, schedule, server, storage, variables, ...rest} = more
+  const {
+    fallbackCompression: _fallback,
+    maxAgeMs,
+    retention,
+    root,
+    schedule,
+    server,
+    storage,
+    variables,
+    ...rest
+  } = more
   assertComplete(rest)
   const isDirect = path !== undefined || Object.keys(nodePaths).length > 0
   return {
@@ -102,14 +112,26 @@ function storageOf(backup: BackupSettings): object {
     environment_file: hidden(variables),
     compression,
     compression_level: compressionLevel,
+    max_age: maxAgeMs && time(maxAgeMs),
     proxmox_backup_server: server,
     direct_storage: isDirect ? {path, node_paths: nodePaths} : undefined,
     retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),
   }
 }
 
-function copyOf(copy: CopyPlace): object {
-  const {backup, bytesPerSecond, isSynced, location, name, prune, schedule, services, ...rest} = copy
+function copyOf(copy: DestinationSettings): object {
+  const {
+    backup,
+    bytesPerSecond,
+    isPrimary: _isPrimary,
+    isSynced,
+    location,
+    name,
+    prune,
+    schedule,
+    services,
+    ...rest
+  } = copy
   assertComplete(rest)
   const rate = bytesPerSecond && formatSize(bytesPerSecond)
   return {name, services, ...storageOf(backup), schedule, rate, prune, place: location, sync_job: isSynced}
@@ -167,9 +189,22 @@ function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
 }
 
 function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined): object {
-  const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, ...more} = service
+  const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
   // `guestName` and `isGone` come from the cluster, not from the config file.
-  const {guestName: _name, isGone: _isGone, restoreTest, sqlite, storage, type, unit, update, vmid, ...rest} = more
+  const {
+    guestName: _name,
+    isGone: _isGone,
+    maxAgeMs,
+    restorePaths,
+    restoreTest,
+    sqlite,
+    storage,
+    type,
+    unit,
+    update,
+    vmid,
+    ...rest
+  } = more
   assertComplete(rest)
   return {
     name,
@@ -177,13 +212,15 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     vmid,
     backup,
     storage,
+    max_age: maxAgeMs && time(maxAgeMs),
     host: host && destinationOf(host),
     compose,
     domain,
     unit,
     plugin: plugin?.name,
-    backup_paths: paths,
+    backup_paths: restorePaths ?? paths,
     exclude,
+    volatile,
     sqlite,
     pre: hidden(pre),
     post: hidden(post),

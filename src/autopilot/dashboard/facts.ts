@@ -1,5 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckedHour} from '../state/health-records.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -9,13 +10,14 @@ import {currentHealth} from '../monitoring/current-health.js'
 import type {Health} from '../settings/health.js'
 import {healthRows, type HealthRow} from '../monitoring/health-rows.js'
 import {isOfService, monitored} from '../settings/monitored.js'
-import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../backup/status.js'
+import {knownBackups} from '../jobs/backups.js'
+import {primaryTarget} from '../settings/target.js'
+import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../catalog/status.js'
 import type {ServiceStep} from '../state/state.js'
 import type {Autopilot} from '../autopilot.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-const DAY_MS = 24 * HOUR_MS
 const MONTH_MS = 30 * DAY_MS
 
 /** The state of a service, as printed by `autopilot status` and `autopilot check`. */
@@ -40,6 +42,8 @@ export interface BackupRow {
   readonly time: string
   readonly sizeBytes: number
   readonly state: string
+  /** IDs of the findings that hold the backup, or `baseline`. */
+  readonly heldBy?: readonly string[]
 }
 
 /** The time ranges that charts offer, and the length of their intervals. */
@@ -99,13 +103,13 @@ export class Facts {
    * @param name return only this service
    */
   services(name?: string): ServiceRow[] {
-    const {state, timing} = this.autopilot
+    const {catalog, state, timing} = this.autopilot
     const services = this.autopilot.settings.services.filter((one) => name === undefined || one.name === name)
     const settings = {...this.autopilot.settings, services}
     const checked = this.health()
     const rows = new Map(healthRows([...checked.values()], this.uptime()).map((row) => [row.name, row]))
     const busy = state.busy()
-    return serviceStatus(settings, state, timing.now(), checked)
+    return serviceStatus({catalog, settings, state}, timing.now(), checked)
       .map((status): ServiceRow => {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
@@ -139,7 +143,10 @@ export class Facts {
   service(name: string, range: Range): Result<ServiceDetails, Failure> {
     const [row] = this.services(name)
     if (row === undefined) return err(failure('not-found', `service "${name}" not found`))
-    const {health, state, timing} = this.autopilot
+    const {health, settings, state, timing} = this.autopilot
+    const backups = settings.services
+      .filter((service) => service.name === name)
+      .flatMap((service) => knownBackups(this.autopilot, primaryTarget(settings, service)))
     const to = timing.now()
     const {ms} = RANGES[range]
     const until = state.messages.mutes().get(name)
@@ -152,8 +159,13 @@ export class Facts {
     return ok({
       ...row,
       ...(until !== undefined && {muted: until === Infinity ? '' : new Date(until).toISOString()}),
-      backups: state.backups(name).map(({id, run, sizeBytes, state, time}) => ({
-        ...{id, run, time: new Date(time).toISOString(), sizeBytes, state},
+      backups: backups.map(({heldBy, id, run, sizeBytes, state, time}) => ({
+        id,
+        run,
+        time: new Date(time).toISOString(),
+        sizeBytes,
+        state,
+        ...defined({heldBy}),
       })),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
       history: {

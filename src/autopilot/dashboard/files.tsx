@@ -1,20 +1,23 @@
 import {Readable} from 'node:stream'
+import type {HttpBindings} from '@hono/node-server'
 import type {Context, Hono} from 'hono'
-import {err, type Result} from 'neverthrow'
+import type {Result} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
-import type {FoundBackup} from '../backup/check.js'
-import {ChosenFiles, hasFiles} from '../copies/chosen-files.js'
-import {download} from '../copies/download.js'
-import {CopyChoice} from '../copies/choice.js'
+import {listFiles} from '../browse/chosen-files.js'
+import {download} from '../browse/download.js'
+import type {Async} from '../catalog/payload.js'
+import type {FileEntry} from '../catalog/records.js'
+import type {Backup} from '../catalog/selection.js'
+import {chooseBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
 import type {PageClock} from './pages/parts.js'
 
-type Files = Awaited<ReturnType<ChosenFiles['list']>>
+type Files = Result<readonly FileEntry[], Failure>
 
 const KEPT_MS = 5 * 60_000
 
@@ -25,27 +28,22 @@ export function addFiles(
   {clock, problem, show}: Omit<Pages, 'site'> & {readonly clock: () => PageClock},
 ): void {
   const listings = new Listings()
-  const chosen = async (
-    c: Context,
-  ): Promise<Result<{readonly service: ServiceSettings; readonly backup: FoundBackup}, Failure>> => {
+  const chosen = (c: Context): Async<{readonly service: ServiceSettings; readonly backup: Backup}> => {
     const name = c.req.param('name')
-    const service = autopilot.settings.services.find((one) => one.name === name)
-    if (service === undefined) return fail('not-found', `service "${name}" not found`)
-    if (!hasFiles(service))
-      return fail('not-supported', `backups of ${name} contain disks`, {hint: 'Restore a copy to look into it'})
-    const backup = await autopilot
-      .anew()
-      .part(CopyChoice)
-      .choose(service, defined({id: c.req.query('backup')}))
-    return backup.map((one) => ({service, backup: one}))
+    const service = autopilot.settings.services.find((candidate) => candidate.name === name)
+    if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
+    if (!hasFiles(autopilot, service.name))
+      return failAsync('not-supported', `backups of ${name} contain disks`, {hint: 'Restore a copy to look into it'})
+    const choice = defined({id: c.req.query('backup')})
+    return chooseBackup(autopilot.anew(), service, choice).map((backup) => ({service, backup}))
   }
 
   app.get('/services/:name/files', async (c) => {
     const found = await chosen(c)
     if (found.isErr()) return problem(c, found.error)
     const {backup, service} = found.value
-    const files = await listings.of(`${service.name} ${backup.id}`, () =>
-      autopilot.anew().part(ChosenFiles).list(service, backup),
+    const files = await listings.of(`${service.name} ${backup.id}`, async () =>
+      listFiles(autopilot.anew(), service, backup),
     )
     return files.match(
       (all) =>
@@ -58,12 +56,13 @@ export function addFiles(
   })
 
   app.get('/services/:name/download', async (c) => {
-    const found = await chosen(c)
-    const made = found.isErr()
-      ? err(found.error)
-      : await download(autopilot.anew(), found.value.service, found.value.backup, c.req.query('path') ?? '')
+    const made = await chosen(c).andThen(({backup, service}) =>
+      download(autopilot.anew(), service, backup, c.req.query('path') ?? ''),
+    )
     return made.match(
       ({content, name, sizeBytes}) => {
+        // The server would end the response normally after an early error, and the download would look complete.
+        content.once('error', () => (c.env as Partial<HttpBindings> | undefined)?.outgoing?.destroy())
         c.header('Content-Type', 'application/octet-stream')
         c.header('Content-Disposition', attachment(name))
         if (sizeBytes !== undefined) c.header('Content-Length', String(sizeBytes))
@@ -74,14 +73,23 @@ export function addFiles(
   })
 }
 
+/** True if the files in the backups of a service can be listed. */
+export function hasFiles({drivers, settings}: Autopilot, name: string): boolean {
+  const service = settings.services.find((candidate) => candidate.name === name)
+  return service !== undefined && drivers.source(service).capabilities.hasFiles
+}
+
 /** Returns the header that names a download. The plain name is for old browsers. */
 export function attachment(name: string): string {
   const plain = name.replaceAll(/[^\w. -]/g, '_')
-  const encoded = encodeURIComponent(name).replaceAll(/['()*]/g, (one) => `%${one.charCodeAt(0).toString(16)}`)
+  const encoded = encodeURIComponent(name).replaceAll(
+    /['()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16)}`,
+  )
   return `attachment; filename="${plain}"; filename*=UTF-8''${encoded}`
 }
 
-/** Keeps the files of the last backup for some minutes, because a backup is read completely to list them. */
+/** Caches the latest file list for a few minutes, because a backup without an index has to be read entirely. */
 class Listings {
   #last: {readonly key: string; readonly files: Promise<Files>} | undefined
   #timer: NodeJS.Timeout | undefined

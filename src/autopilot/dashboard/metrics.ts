@@ -10,6 +10,7 @@ const DAY_SECONDS = 86_400
 const ALL = -1
 /** Time to wait for the cluster. Prometheus gives up after 10 seconds by default. */
 const PATIENCE_MS = 5000
+const SEVERITIES = ['problem', 'notice'] as const
 const OUTCOMES = ['ok', 'failed', 'open'] as const
 /** Default metrics that are omitted, because they are gauges with names of counters (`_total`). */
 const MISNAMED = ['handles', 'requests', 'resources'].map((what) => `nodejs_active_${what}_total`)
@@ -30,12 +31,17 @@ export const GAUGES = [
   {
     name: 'backup_ok',
     labelNames: ['service'],
-    help: '1 if the destination currently holds a recent, verified backup of the service, otherwise 0.',
+    help: '1 if the destination currently holds a recent, verified backup of the service and no problem finding is open, otherwise 0.',
   },
   {
     name: 'copy_ok',
     labelNames: ['service', 'place'],
-    help: '1 if the destination currently holds a recent, verified copy of the backup, otherwise 0.',
+    help: '1 if the destination currently holds a recent, verified copy of the backup and has no open problem finding, otherwise 0.',
+  },
+  {
+    name: 'findings_open',
+    labelNames: ['service', 'severity'],
+    help: 'Number of open findings by severity: problem or notice. A finding about a destination counts for each service that uses it.',
   },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
@@ -90,7 +96,11 @@ export class Metrics {
   }
 
   private async samples(): Promise<Readonly<Record<GaugeName, readonly Sample[]>>> {
-    const services = this.facts.services().map((row) => ({...row, labels: {service: row.name}}))
+    const services = this.facts.services().map((row) => ({
+      ...row,
+      labels: {service: row.name},
+      problems: row.findings?.filter(({severity}) => severity === 'problem') ?? [],
+    }))
     const storages = ((await this.cluster.latest(PATIENCE_MS)).facts?.storages ?? []).map((one) => ({
       ...one,
       labels: {storage: one.storage, node: one.shared ? '' : one.node},
@@ -104,12 +114,21 @@ export class Metrics {
       ]),
       service_uptime_ratio: services.map(({labels, uptime}) => [labels, uptime]),
       service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
-      backup_ok: services.map(({backup, labels}) => [
+      backup_ok: services.map(({backup, labels, problems}) => [
         labels,
-        backup === 'off' ? undefined : Number(backup === 'ok' || backup === 'gone'),
+        backup === 'off' ? undefined : Number((backup === 'ok' || backup === 'gone') && problems.length === 0),
       ]),
-      copy_ok: services.flatMap(({copies = [], labels}) =>
-        copies.map(({place, state}): Sample => [{...labels, place}, Number(state === 'ok')]),
+      copy_ok: services.flatMap(({copies = [], labels, problems}) =>
+        copies.map(({place, state}): Sample => [
+          {...labels, place},
+          Number(state === 'ok' && !problems.some(({destination}) => destination === place)),
+        ]),
+      ),
+      findings_open: services.flatMap(({backup, findings = [], labels}) =>
+        SEVERITIES.map((severity): Sample => [
+          {...labels, severity},
+          backup === 'off' ? undefined : findings.filter((finding) => finding.severity === severity).length,
+        ]),
       ),
       backup_timestamp_seconds: services.map(({backupTime, labels}) => [
         labels,

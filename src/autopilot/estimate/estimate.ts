@@ -1,13 +1,13 @@
 import {decideRetention, keepsAll, KEEP_RULES, type KeepRule, type Retention} from '../../domain/backup/retention.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import {chunkBytes, differentBytes, type Chunks} from './chunks.js'
 
-const DAY_MS = 86_400_000
 /** Days covered by each backup that a rule keeps. They tell how long it takes until the rule keeps its maximum number of backups. */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
   ...{last: 0, hourly: 1 / 24, daily: 1, weekly: 7, monthly: 31, yearly: 366},
 }
 /** Without retention rules, all backups are kept. The estimate is then made for this number of days. */
-export const KEPT_DAYS = 365
+const KEPT_DAYS = 365
 const MOST_BACKUPS = 5000
 
 /** Position of a backup in time, measured in intervals of the schedule since the first backup. */

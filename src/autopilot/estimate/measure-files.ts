@@ -1,18 +1,20 @@
 import {createHash} from 'node:crypto'
-import {err, ok, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
-import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
-import type {FileStore} from '../settings/store.js'
-import type {ServiceBackup} from '../settings/run.js'
-import type {Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Backup} from '../catalog/selection.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {scaled} from './chunks.js'
-import {packerOf} from '../backup/packing.js'
-import {hostFiles} from '../backup/host-files.js'
+import {packerOf} from '../destinations/archive-folder/packing.js'
+import {openBackup} from '../jobs/backups.js'
 import {Measurement, type MeasuredBackup} from './measure.js'
 import {PieceSizes} from './pieces.js'
 import {failureOfProgram, type Program, type Programs} from '../programs/program.js'
-import {areSingle} from '../backup/restic/write.js'
 import {TAR_ACCEPTED} from '../programs/tar.js'
+import type {ServiceFiles} from '../sources/kind.js'
+import {allowsDirectRead, withPacking} from '../sources/packing.js'
+import {selectFiles} from '../sources/selection.js'
 
 /** A file as listed by tar. */
 export interface ListedFile {
@@ -37,11 +39,11 @@ export class FileMeasurer {
 
   constructor(
     readonly service: ServiceSettings,
-    private readonly settings: BackupSettings,
-    private readonly programs: Programs,
+    readonly layout: ServiceFiles,
+    private readonly autopilot: Autopilot,
     private readonly mostRead = MOST_READ,
   ) {
-    this.#sizes = new PieceSizes(programs)
+    this.#sizes = new PieceSizes(autopilot.programs)
   }
 
   /**
@@ -49,40 +51,29 @@ export class FileMeasurer {
    * @param run used in the names of temporary files
    */
   async current(run: string): Promise<Result<CurrentFiles, Failure>> {
-    const {host} = this.service
-    const {root} = this.settings
-    const packing = await hostFiles(
-      this.service,
-      run,
-      this.programs,
-      host === undefined && root !== undefined ? [root] : [],
+    const {autopilot, layout, service} = this
+    return selectFiles(service, layout, autopilot).andThen((selection) =>
+      withPacking(
+        service,
+        layout,
+        {programs: autopilot.programs, run, selection},
+        ({program}) => new ResultAsync(this.#measure(program)),
+      ),
     )
-    if (packing.isErr()) return err(packing.error)
-    const {cleanUp, program} = packing.value
-    try {
-      const listed = await listFiles(program, this.programs)
-      if (listed.isErr()) return err(listed.error)
-      const files = listed.value
-      const total = files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
-      const measured = total > this.mostRead ? await this.#sample(files, total, program) : await this.#all(program)
-      return measured.map((backup) => ({...backup, files}))
-    } finally {
-      await cleanUp()
-    }
   }
 
   /**
    * Measures a stored backup.
    * @param archive also measure the size of a compressed archive
    */
-  async stored(
-    store: FileStore,
-    backup: ServiceBackup,
-    {archive}: {readonly archive: boolean},
-  ): Promise<Result<MeasuredBackup, Failure>> {
-    const measurement = this.#start(archive ? packerOf(this.settings) : undefined)
+  async stored(backup: Backup, {archive}: {readonly archive: boolean}): Promise<Result<MeasuredBackup, Failure>> {
+    const payload = await openBackup(this.autopilot, this.service, backup)
+    if (payload.isErr()) return err(payload.error)
+    const {stream} = payload.value
+    if (stream === undefined) return fail('not-supported', `backup ${backup.id} cannot be read as an archive`)
+    const measurement = this.#start(archive ? packerOf(this.autopilot.settings.backup) : undefined)
     let measured: Result<void, Failure> = ok(undefined)
-    const read = await store.read(this.service, backup, async (tar) => {
+    const read = await stream.read(async (tar) => {
       measured = await measurement.archive(tar)
     })
     const ended = await measurement.end()
@@ -94,11 +85,24 @@ export class FileMeasurer {
   }
 
   #start(packer: Program | undefined): Measurement {
-    return new Measurement({packer, single: areSingle(this.service)}, this.#sizes, this.programs)
+    return new Measurement(
+      {packer, single: allowsDirectRead(this.service, this.layout)},
+      this.#sizes,
+      this.autopilot.programs,
+    )
+  }
+
+  async #measure(program: Program): Promise<Result<CurrentFiles, Failure>> {
+    const listed = await listFiles(program, this.autopilot.programs)
+    if (listed.isErr()) return err(listed.error)
+    const files = listed.value
+    const total = files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
+    const measured = total > this.mostRead ? await this.#sample(files, total, program) : await this.#all(program)
+    return measured.map((backup) => ({...backup, files}))
   }
 
   async #all(program: Program): Promise<Result<MeasuredBackup, Failure>> {
-    const measurement = this.#start(packerOf(this.settings))
+    const measurement = this.#start(packerOf(this.autopilot.settings.backup))
     const read = await this.#read(program, '', (data) => measurement.archive(data))
     const ended = await measurement.end()
     return read.andThen(() => ended)
@@ -110,7 +114,7 @@ export class FileMeasurer {
     total: number,
     program: Program,
   ): Promise<Result<MeasuredBackup, Failure>> {
-    const measurement = this.#start(packerOf(this.settings))
+    const measurement = this.#start(packerOf(this.autopilot.settings.backup))
     const {parts, whole} = sampleFiles(files, this.mostRead)
     const names = whole.map(({name}) => `${name}\n`).join('')
     let read = await this.#read(packingSome(program), names, (data) => measurement.archive(data))
@@ -134,7 +138,7 @@ export class FileMeasurer {
     input: string,
     take: (data: AsyncIterable<Uint8Array>) => Promise<Result<void, Failure>>,
   ): Promise<Result<void, Failure>> {
-    const {ended, process: reader} = this.programs.start(program)
+    const {ended, process: reader} = this.autopilot.programs.start(program)
     reader.stdin.end(input)
     const taken = await take(reader.stdout)
     const failed = failureOfProgram(program, await ended, TAR_ACCEPTED)

@@ -11,17 +11,18 @@ import {
   type Version,
 } from './estimate.js'
 import {METHODS, recommend, type Methods, type Recommendation, type StorageUse} from './recommendation.js'
-import {newRunId, type ServiceBackup} from '../settings/run.js'
-import {filesOf, isGuestService} from '../services/list.js'
+import {newRunId} from '../settings/run.js'
+import {kindOf} from '../services/list.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {FileStore} from '../settings/store.js'
+import {isInCluster, primaryTarget} from '../settings/target.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {doesAnswer, freeBytes} from '../state/backup-folder.js'
 import {FileMeasurer, MOST_READ, type CurrentFiles} from './measure-files.js'
 import type {Autopilot} from '../autopilot.js'
-import {BackupStores} from '../backup/stores.js'
-import {backupStorage} from '../backup/destination.js'
-import {backupInterval} from '../backup/status.js'
+import type {Backup} from '../catalog/selection.js'
+import {listBackups} from '../jobs/backups.js'
+import {backupStorage} from '../destinations/proxmox-storage/storage-choice.js'
+import {backupInterval} from '../catalog/schedule.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {GuestSizes} from './guests.js'
@@ -69,7 +70,7 @@ export class StorageEstimates {
   constructor(private readonly autopilot: Autopilot) {}
 
   async estimate(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
-    return isGuestService(service) ? this.#guest(service) : this.#files(service)
+    return isInCluster(service) ? this.#guest(service) : this.#files(service)
   }
 
   /** Estimates services one after the other, because each estimate uses the disk and the processor fully. */
@@ -107,16 +108,15 @@ export class StorageEstimates {
   }
 
   async #files(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
-    const {programs, settings} = this.autopilot
-    const store = await this.autopilot.part(BackupStores).holding(service, undefined)
+    const {layout} = kindOf(service)
+    if (layout === undefined) return fail('not-supported', `cannot estimate the backups of type ${service.type}`)
+    const listed = await listBackups(this.autopilot, primaryTarget(this.autopilot.settings, service))
     // The estimate also works before a backup folder is configured, as it helps to choose one.
-    if (store.isErr() && store.error.kind !== 'config-invalid') return err(store.error)
-    const listed = store.isErr() ? ok([]) : await store.value.list(service)
-    if (listed.isErr()) return err(listed.error)
-    const backups = [...listed.value].sort((a, b) => a.time - b.time)
-    const measurer = new FileMeasurer(service, settings.backup, programs)
+    if (listed.isErr() && listed.error.kind !== 'config-invalid') return err(listed.error)
+    const backups = listed.unwrapOr([]).toSorted((a, b) => a.time - b.time)
+    const measurer = new FileMeasurer(service, layout, this.autopilot)
     try {
-      const known = await this.#compare(measurer, backups, store.unwrapOr(undefined))
+      const known = await this.#compare(measurer, backups)
       return known.map((found) => {
         const {archives, chunks, ...rest} = this.#sum(
           service,
@@ -147,15 +147,11 @@ export class StorageEstimates {
   }
 
   /** Measures the present data and earlier backups, and compares them. */
-  async #compare(
-    measurer: FileMeasurer,
-    backups: readonly ServiceBackup[],
-    store: FileStore | undefined,
-  ): Promise<Result<Known, Failure>> {
+  async #compare(measurer: FileMeasurer, backups: readonly Backup[]): Promise<Result<Known, Failure>> {
     const {timing} = this.autopilot
     const now = timing.now()
     const intervalMs = this.#intervalMs
-    const current = await this.#current(measurer, backups.at(-1), store)
+    const current = await this.#current(measurer, backups.at(-1))
     if (current.isErr()) return err(current.error)
     const {sizeBytes} = current.value
     const places = placesOf([...backups.map(({time}) => time), now], intervalMs)
@@ -166,7 +162,7 @@ export class StorageEstimates {
     const chosen =
       sizeBytes > MOST_READ ? [] : backups.filter((_, index) => index === 0 || index > backups.length - count)
     for (const backup of [...chosen].reverse()) {
-      const read = await measurer.stored(store!, backup, {archive: backup === chosen[0] || backup === chosen.at(-1)})
+      const read = await measurer.stored(backup, {archive: backup === chosen[0] || backup === chosen.at(-1)})
       // A damaged backup is skipped, as others may be intact.
       if (read.isErr() && read.error.kind === 'check-failed') continue
       if (read.isErr()) return err(read.error)
@@ -184,26 +180,22 @@ export class StorageEstimates {
    * Measures the present data. If a service has to be frozen, or has to write its files, the newest backup is measured instead,
    * because only backups do that.
    */
-  async #current(
-    measurer: FileMeasurer,
-    newest: ServiceBackup | undefined,
-    store: FileStore | undefined,
-  ): Promise<Result<CurrentFiles, Failure>> {
+  async #current(measurer: FileMeasurer, newest: Backup | undefined): Promise<Result<CurrentFiles, Failure>> {
     const {name} = measurer.service
-    const {freeze, write} = filesOf(measurer.service)
+    const {freeze, write} = measurer.layout
     const {timing} = this.autopilot
     if (freeze === undefined && write === undefined)
       return measurer.current(newRunId(timing.now(), () => timing.random()))
-    if (newest === undefined || store === undefined)
+    if (newest === undefined)
       return fail('not-found', `${name} has no backup yet`, {hint: `To make one: homelab autopilot backup run ${name}`})
-    return (await measurer.stored(store, newest, {archive: true})).map((measured) => ({...measured, files: []}))
+    return (await measurer.stored(newest, {archive: true})).map((measured) => ({...measured, files: []}))
   }
 
   /** Estimates the changes of data that have no earlier backups, or are too large to compare them. */
   #guess(
     {files, sizeBytes}: CurrentFiles,
     need: StorageNeed,
-    backups: readonly ServiceBackup[],
+    backups: readonly Backup[],
     places: readonly number[],
   ): Omit<Known, 'sizeBytes'> {
     const oldest = backups.findIndex((backup) => backup.sizeBytes > 0)

@@ -3,7 +3,8 @@ import {defined} from '../../domain/defined.js'
 import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {parseSize} from '../../domain/text/size.js'
-import type {BackupSettings, CopyPlace} from '../settings/settings.js'
+import {parseDuration} from '../../domain/time/duration.js'
+import type {BackupSettings, DestinationSettings} from '../settings/settings.js'
 import {secretOf, variablesOf, type Reading} from './reading.js'
 import type {RawBackup, RawCopy} from './schema.js'
 
@@ -25,6 +26,7 @@ export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
       server: enabled(server) && {server: server?.server ?? '', datastore: server?.datastore ?? ''},
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
+      maxAgeMs: raw.max_age === undefined ? undefined : parseDuration(raw.max_age).unwrapOr(undefined),
       compressionLevel: raw.compression_level,
       fallbackCompression: raw.compression_algorithm === undefined ? ('gzip' as const) : undefined,
       variables: raw.environment_file === undefined ? undefined : variablesOf(raw.environment_file, reading),
@@ -50,7 +52,7 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
 const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
 
 /** Returns the further places for backups. */
-export function copiesOf(raw: RawBackup, reading: Reading): CopyPlace[] {
+export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[] {
   const {copies = [], destinations = []} = raw
   const others = destinations.map(({name, path, type, ...one}, at): RawCopy => ({
     name: name ?? (destinations.findIndex((other) => other.type === type) === at ? type : `${type}-${at + 1}`),
@@ -67,7 +69,7 @@ export function copiesOf(raw: RawBackup, reading: Reading): CopyPlace[] {
       reading,
     ),
   }))
-  const synced = syncJobs(raw).map(({name, place, schedule, target}): CopyPlace => ({
+  const synced = syncJobs(raw).map(({name, place, schedule, target}): DestinationSettings => ({
     ...{name, schedule, prune: false, isSynced: true, ...defined({location: place})},
     backup: backupOf({proxmox_backup_server: target}, reading),
   }))

@@ -10,7 +10,7 @@ import {SERVICES} from '../services/list.js'
 import {PRESET_NAMES} from '../services/presets.js'
 import {dependencyProblems} from '../settings/health-check.js'
 import type {KnownGuest} from '../settings/known-guest.js'
-import {copyTargets, storageKey} from '../settings/copy.js'
+import {copyTargets} from '../settings/target.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -50,6 +50,11 @@ export function newAutopilotFile(environment: AppEnvironment, file: string | und
   return named === undefined
     ? path.join(configFolder(environment), AUTOPILOT_FILE)
     : path.resolve(environment.cwd, named)
+}
+
+/** True if commands look for a config file at this path without `--file`. */
+export function isDefaultFile(environment: AppEnvironment, file: string): boolean {
+  return [configFolder(environment), SYSTEM_FOLDER].some((folder) => file === path.join(folder, AUTOPILOT_FILE))
 }
 
 /**
@@ -151,14 +156,14 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
 /** Finds copies that would never be made, e.g. since a service was renamed. */
 function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((place) => {
-    const {repository, root} = place.backup
-    if ((repository ?? root ?? storageKey(place.backup)) === undefined)
+    const {repository, root, server, storage} = place.backup
+    if ((repository ?? root ?? server ?? storage) === undefined)
       return [`${place.name} has no root, repository or storage`]
     return (place.services ?? []).flatMap((name) => {
       const service = services.find((one) => one.name === name)
       if (service === undefined && skipped.every((one) => one.name !== name))
         return [`${place.name} is for copies of ${name}, which is no service`]
-      const isPossible = service?.backup !== true || copyTargets({copies: [place], services: [service]}).length > 0
+      const isPossible = service?.backup !== true || copyTargets({copies: [place]}, [service]).length > 0
       return isPossible ? [] : [`${place.name} is for copies of ${name}, but its storage takes only guests`]
     })
   })

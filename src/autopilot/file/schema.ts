@@ -173,6 +173,10 @@ const destinationKeys = {
     count,
     'Shorthand for `retention` that keeps the last 3 backups and this number of daily backups.',
   ),
+  max_age: optional(
+    duration,
+    'Age at which the newest backup at this destination is too old, such as `10d`. A copy destination with `max_age` or its own `schedule` may be offline until then. Default: two intervals of the schedule.',
+  ),
 }
 
 const copy = z.strictObject({
@@ -269,11 +273,7 @@ const backup = z.strictObject({
     'Set `backup.enabled: false` to back up only the services that have `backup: true`.',
     true,
   ),
-  schedule: optional(
-    schedule,
-    'Schedule on which the daemon runs backups. A backup counts as stale when it is older than two intervals of the backup schedule.',
-    '03:30',
-  ),
+  schedule: optional(schedule, 'Schedule on which the daemon runs backups.', '03:30'),
   ...destinationKeys,
   backend: optional(backend, `${BACKEND} Default: \`restic\` if \`repository\` is set, otherwise \`files\`.`),
   compression: optional(z.boolean(), 'Set to `false` to store backups uncompressed.', true),
@@ -457,6 +457,10 @@ const commonService = {
     true,
   ),
   backup: optional(z.boolean(), 'Set to `false` to exclude the service from backups. Default: `backup.enabled`.'),
+  max_age: optional(
+    duration,
+    'Age at which the newest backup of this service is too old, such as `7d` for a laptop that is often away. Default: `backup.max_age`.',
+  ),
   ...fileSettings,
   unit: optional(
     text,

@@ -4,7 +4,8 @@ import {isChecked, type HealthCheck} from '../settings/health-check.js'
 import {isSecret, newChannel} from '../channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../channels/list.js'
 import {insideCheck, isProjectCheck, kindOf as kindOfCheck} from '../checks/probe.js'
-import {isGuestService, kindOf} from '../services/list.js'
+import {kindOf} from '../services/list.js'
+import {isInCluster} from '../settings/target.js'
 import {withoutPreset} from '../services/presets.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../settings/notification.js'
 import {
@@ -78,7 +79,7 @@ export function autopilotSettings(
     copies: copiesOf(raw.backup ?? {}, reading),
     monitoring: {
       ...monitoringOf(monitoring, services, reading),
-      cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((one) => isGuestService(one)),
+      cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((service) => isInCluster(service)),
     },
     restoreTests: restoreTestsOf(raw.backup?.restore_testing),
     updates: {
@@ -106,7 +107,7 @@ export function autopilotSettings(
 
 /** Services with files need a place for them. */
 function withoutFolder({repository, root}: BackupSettings, services: readonly ServiceSettings[]): string[] {
-  const names = services.filter((service) => service.backup && !isGuestService(service)).map(({name}) => name)
+  const names = services.filter((service) => service.backup && !isInCluster(service)).map(({name}) => name)
   if (names.length === 0 || root !== undefined || repository !== undefined) return []
   return [`${names.join(', ')} cannot be backed up without a folder for files: set backup.root, e.g. /mnt/backups`]
 }
@@ -115,7 +116,7 @@ function withoutFolder({repository, root}: BackupSettings, services: readonly Se
 function untestable(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
-    const why = isGuestService(service)
+    const why = isInCluster(service)
       ? insideCheck(check) === undefined && 'it cannot run inside a guest without a network'
       : compose === undefined
         ? 'the files are only compared'
@@ -238,7 +239,7 @@ function checksOf(raw: RawService, timeoutMs: number, reading: Reading): Service
   const usual = checks === undefined ? (kind.checks?.(own) ?? []) : []
   return {
     name,
-    ...(kind.files === undefined && checks?.length !== 0 && {guest: {type, ...defined({vmid: own.vmid})}}),
+    ...(isInCluster(raw) && checks?.length !== 0 && {guest: {type, ...defined({vmid: own.vmid})}}),
     checks: [
       ...usual.map((check): HealthCheck => ({...check, timeoutMs, ...defined({host})})),
       ...(checks ?? []).map((check) => checkOf(check, {host, timeoutMs, service: raw, reading})),
@@ -280,13 +281,15 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     name,
     type,
     backup: raw.backup ?? backup?.enabled ?? true,
+    paths: paths.map((folder) => trimmed(folder)),
     ...kindOf(raw).read?.(raw),
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
+    ...(raw.max_age !== undefined && {maxAgeMs: msOf(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
-    paths: paths.map((one) => trimmed(one)),
     // With the slash, a folder would have to be opened, which is often not allowed, e.g. for lost+found.
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
+      volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
       update: update && updateOf({host, ...update}, plugin, reading),
     }),
     ...(test?.enabled !== false && {
@@ -374,6 +377,8 @@ function channelOf(
   reading: Reading,
 ): Channel {
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
+  // A channel that reports failed backups must also hear about a suspected loss of data.
+  if (on.has('backup_failed')) on.add('backup_notice')
   const kind = CHANNELS.find((one) => one.type === type)!
   const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {
     const read = isSecret(setting) ? secretOf(settings, key, reading) : undefined

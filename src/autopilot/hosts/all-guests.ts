@@ -32,9 +32,7 @@ export class AllGuests {
 
   /** True if there are backups of a guest, in any place. */
   private isStored({service}: KnownGuest): boolean {
-    const {settings, state} = this.autopilot
-    const names = [service, ...settings.copies.map(({name}) => `${service}@${name}`)]
-    return names.some((name) => state.newestBackup(name) !== undefined)
+    return this.autopilot.catalog.hasReplicas(service)
   }
 
   private async next(pve: Pve, before: readonly KnownGuest[]): Promise<Result<KnownGuest[], Failure>> {

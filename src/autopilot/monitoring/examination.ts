@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
 import type {Guest} from '../../domain/guest.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
-import {isGuestService} from '../services/list.js'
+import {isInCluster} from '../settings/target.js'
 import {ALL_NODES} from '../settings/monitored.js'
 import {guestSelector} from '../settings/settings.js'
 
@@ -67,7 +67,7 @@ export class Examination {
   /** True for guests that the autopilot backs up, because it reports itself when a backup is missing. */
   private isCovered(guest: Guest): boolean {
     return this.autopilot.settings.services.some((service) => {
-      if (!service.backup || !isGuestService(service)) return false
+      if (!service.backup || !isInCluster(service)) return false
       const [type, selector] = guestSelector(service)
       return type === guest.type && (selector === `vmid=${guest.vmid}` || selector === guest.name)
     })

@@ -12,7 +12,7 @@ import {
 } from '../settings/health.js'
 import {CLUSTER, isOfService, monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
 import type {NotificationEvent} from '../settings/notification.js'
-import {isGuestService} from '../services/list.js'
+import {isInCluster, primaryTarget} from '../settings/target.js'
 import {isNameUnknown} from '../settings/known-guest.js'
 import {guestSelector, type ServiceChecks} from '../settings/settings.js'
 import {defined} from '../../domain/defined.js'
@@ -241,12 +241,14 @@ export class Monitor {
 
   /** Looks whether the next backups fit into their folder. It is mentioned only if they do not, or did not before. */
   private async folder(): Promise<Observation[]> {
-    const {health, settings, state, timing} = this.autopilot
+    const {catalog, health, settings, timing} = this.autopilot
     const {backend, root} = settings.backup
-    const services = settings.services.filter((service) => service.backup && !isGuestService(service))
+    const services = settings.services.filter((service) => service.backup && !isInCluster(service))
     if (root === undefined || services.length === 0) return []
-    const newest = services.flatMap(({name}) => state.newestBackup(name) ?? [])
-    const archives = newest.map(({id, service}) => `${root}/${service}/${id}`)
+    const archives = services.flatMap((service) => {
+      const [newest] = catalog.replicas(primaryTarget(settings, service))
+      return newest === undefined ? [] : `${root}/${service.name}/${newest.receipt.id}`
+    })
     const isThere = await doesAnswer(root)
     const problem = isThere ? lackOfRoom(root, backend === 'files' ? archives : undefined) : 'does not answer'
     const folder = monitored('folder', root)

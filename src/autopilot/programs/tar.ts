@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {once} from 'node:events'
 import {extract} from 'tar-stream'
 import type {Program} from './program.js'
+import {drain, type Chunks} from './streams.js'
 
 /** Options that preserve all attributes of files. They need GNU tar. */
 const ATTRIBUTES = ['--acls', '--xattrs', '--xattrs-include=*', '--numeric-owner']
@@ -23,47 +24,73 @@ interface Selection {
  * Returns a program that writes the files of a service to stdout as a tar archive. It fails if a file is missing or unreadable.
  * @param root folder to which the paths are relative
  */
-export function packingProgram(
-  {always = [], exclude: given, host, paths}: Selection,
-  excludedPaths: readonly string[] = [],
-  root = '/',
-): Program {
-  const exclude = patternsBelow(paths, given)
-  const isPath = (pattern: string): boolean => pattern.startsWith('/')
-  const anchored = [...excludedPaths.map((path) => exactly(path)), ...exclude.filter((pattern) => isPath(pattern))]
-  const selected = [
-    ...['--anchored', ...anchored.flatMap((path) => excluding(relative(path)))],
-    ...['--no-anchored', ...exclude.filter((one) => !isPath(one)).flatMap((pattern) => excluding(pattern))],
-    ...['--', ...paths.map((path) => relative(path))],
-  ]
+export function packingProgram(selection: Selection, excludedPaths: readonly string[] = [], root = '/'): Program {
+  const {always = [], host, paths} = selection
+  const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
+  // Patterns apply only to the paths after them.
+  const unfiltered = always.map((path) => relative(path))
+  const filters = paths.length === 0 ? [] : exclusions(selection, excludedPaths)
+  const filtered = paths.map((path) => relative(path))
   return {
     command: 'tar',
     host,
-    args: [
-      ...['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`],
-      // Patterns apply only to the paths after them.
-      ...['--warning=no-file-ignored', ...always.map((path) => relative(path))],
-      ...(paths.length === 0 ? ['--'] : selected),
-    ],
+    args: [...options, '--warning=no-file-ignored', ...unfiltered, ...filters, '--', ...filtered],
   }
 }
 
-/** Returns a program that extracts a tar archive from stdin to a folder. */
-export function unpackingProgram(target: string, host: Program['host']): Program {
+/** Returns a program that lists which of these files `packingProgram` would not exclude. It reads no contents. See `isListed`. */
+export function listingProgram(selection: Selection, files: readonly string[], root = '/'): Program {
+  const options = ['--create', '--file=/dev/null', '--verbose', '--quoting-style=literal']
+  const names = files.map((file) => relative(file))
+  // Patterns that follow `--no-recursion` would no longer match the contents of a folder.
+  const args = [...options, `--directory=${root}`, ...exclusions(selection, []), '--no-recursion']
+  return {command: 'tar', host: selection.host, args: [...args, '--', ...names]}
+}
+
+/** True if the output of `listingProgram` contains a file or directory. */
+export function isListed(file: string, output: string): boolean {
+  return ['', '/'].some((slash) => `\n${output}`.includes(`\n${relative(file)}${slash}\n`))
+}
+
+function exclusions({exclude, paths}: Selection, excludedPaths: readonly string[]): string[] {
+  const patterns = patternsBelow(paths, exclude)
+  const absolute = [...excludedPaths.map((path) => exactly(path)), ...patterns.filter((text) => text.startsWith('/'))]
+  const names = patterns.filter((text) => !text.startsWith('/'))
+  return [
+    '--anchored',
+    ...absolute.flatMap((pattern) => excluding(relative(pattern))),
+    '--no-anchored',
+    ...names.flatMap((pattern) => excluding(pattern)),
+  ]
+}
+
+/**
+ * Returns a program that extracts a tar archive from stdin to a folder.
+ * @param keptFolders absolute paths of directories whose own entries are skipped; their contents are still extracted
+ */
+export function unpackingProgram(target: string, host: Program['host'], keptFolders: readonly string[] = []): Program {
+  const skipped = keptFolders.flatMap((folder) => [folder, relative(folder), folder.slice(1) || '.'])
+  const matching = skipped.length === 0 ? [] : ['--no-recursion', '--anchored', '--no-wildcards']
   return {
     command: 'tar',
     host,
     // Warnings about dates in the future are disabled, because they would hide important ones.
     args: [
-      ...['--extract', '--file=-', '--preserve-permissions', '--warning=no-timestamp'],
-      ...[...ATTRIBUTES, `--directory=${target}`],
+      '--extract',
+      '--file=-',
+      '--preserve-permissions',
+      '--warning=no-timestamp',
+      ...ATTRIBUTES,
+      `--directory=${target}`,
+      ...matching,
+      ...skipped.map((name) => `--exclude=${name}`),
     ],
   }
 }
 
 /**
- * Returns patterns for tar and restic that leave out only what is inside of some folders: as it is, `cache` would also leave out
- * all of /mnt/cache/app. With a slash at its end, a pattern stands for what is in folders; neither program knows that.
+ * Returns patterns for tar and restic that match only below the given paths. Unchanged, `cache` would also exclude all of
+ * /mnt/cache/app. A trailing slash means the contents of matching folders, which neither program supports.
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
   return patterns.flatMap((given) => {
@@ -95,9 +122,16 @@ function relative(path: string): string {
 
 /** A file in an archive. */
 export interface ArchivedFile {
+  /**
+   * Absolute and without a trailing slash: `./srv/app/` from tar and `srv/app/` from restic are listed as `/srv/app`.
+   * `..` is not resolved, so consumers must check for it.
+   */
   readonly path: string
+  /** `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
   readonly type: string
   readonly sizeBytes?: number
+  /** Modification time in whole seconds since 1970. */
+  readonly modifiedAt?: number
   /** Checksum of the contents. Holes count as zeros. */
   readonly sha256?: string
   readonly link?: string
@@ -107,10 +141,9 @@ export interface ArchivedFile {
 export class TarListing {
   readonly #tar = extract()
   readonly #done: Promise<void>
-  readonly #raw = createHash('sha256')
   #failed = false
   #isRead = false
-  #last = Buffer.alloc(0)
+  readonly #end = new ArchiveEnd()
   files = 0
   bytes = 0
 
@@ -127,8 +160,7 @@ export class TarListing {
   /** Passes the data on unchanged, and reads the file list from them. */
   async *through(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const piece of pieces) {
-      this.#raw.update(piece)
-      this.#last = Buffer.concat([this.#last, piece.subarray(-END_BYTES)]).subarray(-END_BYTES)
+      this.#end.update(piece)
       if (!this.#failed && !this.#tar.write(piece)) await Promise.race([once(this.#tar, 'drain'), this.#done])
       yield piece
     }
@@ -137,19 +169,17 @@ export class TarListing {
     this.#tar.end(null)
   }
 
-  /** Returns the SHA-256 of the whole archive, once nobody reads it any more. Throws if it was incomplete. */
-  async end(): Promise<string> {
-    // Whoever takes the archive may have ended early, even before the first byte.
+  /** Waits until all files are listed. Throws if the archive was incomplete. */
+  async end(): Promise<void> {
+    // The consumer may have stopped early, even before the first byte.
     if (!this.#isRead) this.#tar.destroy(new Error('its end is missing'))
     await this.#done
-    // Between two files, an archive that was cut can be told from a whole one only by its missing end.
-    if (this.#last.length < END_BYTES || this.#last.some((byte) => byte !== 0)) throw new Error('its end is missing')
-    return this.#raw.digest('hex')
+    if (!this.#end.isComplete) throw new Error('its end is missing')
   }
 
   async #read(onFile: (file: ArchivedFile) => Promise<void> | void, onData: (data: Uint8Array) => void): Promise<void> {
     for await (const entry of this.#tar) {
-      const {linkname, name, size, type} = entry.header
+      const {linkname, mtime, name, size, type} = entry.header
       const pax = (entry.header.pax ?? {}) as Readonly<Record<string, string>>
       const sparse = pax['GNU.sparse.major'] === '1'
       const path = pax['GNU.sparse.name'] ?? name
@@ -167,11 +197,14 @@ export class TarListing {
 
       holes?.end()
       const sizeBytes = sparse ? Number(pax['GNU.sparse.realsize']) : size
+      // The header field cannot hold times before 1970 or after 2242.
+      const modifiedAt = Math.floor(Number(pax['mtime'] ?? mtime.getTime() / 1000))
       this.files++
       this.bytes += isFile ? sizeBytes : 0
       await onFile({
-        path: path.replace(/^\.\//, '/'),
+        path: path.replace(/^(?:\.?\/|\.$)?/, '/').replace(/(?<=[^/])\/+$/, ''),
         type,
+        ...(Number.isFinite(modifiedAt) && {modifiedAt}),
         ...(isFile && {sizeBytes, sha256: hash.digest('hex')}),
         ...(linkname && {link: linkname}),
       })
@@ -179,10 +212,30 @@ export class TarListing {
   }
 }
 
+/** Reads a tar archive to its end, and reports each file. Throws if the archive is incomplete. */
+export async function listTar(chunks: Chunks, onFile: (file: ArchivedFile) => void): Promise<void> {
+  const listing = new TarListing(onFile)
+  await drain(listing.through(chunks))
+  await listing.end()
+}
+
 /** An archive ends with two empty blocks. */
 const END_BYTES = 1024
 const ZEROS = new Uint8Array(65_536)
 const BLOCK = 512
+
+/** Checks the end of a streamed archive. Nothing else reveals an archive that was cut off between two files. */
+export class ArchiveEnd {
+  #last = Buffer.alloc(0)
+
+  update(chunk: Uint8Array): void {
+    this.#last = Buffer.concat([this.#last, chunk.subarray(-END_BYTES)]).subarray(-END_BYTES)
+  }
+
+  get isComplete(): boolean {
+    return this.#last.length === END_BYTES && this.#last.every((byte) => byte === 0)
+  }
+}
 
 /**
  * Reads the contents of a sparse file, as GNU tar stores them in the posix format (its manual, "PAX Format, Version 1.0"). They

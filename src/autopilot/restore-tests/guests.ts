@@ -1,215 +1,91 @@
-import {err, ok, type Result} from 'neverthrow'
-import {TEST_TAG, testGuestName} from '../settings/known-guest.js'
-import {connections, isPassthrough} from './isolation.js'
-import {FAILED_UNITS} from '../checks/systemd.js'
-import {guestSelector, type RestoreTestSettings, type ServiceSettings} from '../settings/settings.js'
-import {defined} from '../../domain/defined.js'
-import {parseBackupVolume} from '../../domain/backup/backup.js'
-import {parseSavedConfig} from '../../domain/backup/saved-config.js'
+import {err, ok, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {trimmedLines} from '../../domain/text/lines.js'
-import {guestLabel, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
-import type {NodeCandidate, Placement} from '../../domain/placement/placement.js'
-import type {Pve} from '../../repositories/pve.js'
-import {BackupRepository} from '../../repositories/storage/backups.js'
-import {BackupInventoryService} from '../../services/backup/find.js'
-import {BackupRestoreService} from '../../services/backup/restore.js'
-import {ConfigService} from '../../services/guest-config/config.js'
-import {DeleteService} from '../../services/guest/delete.js'
-import {PowerService} from '../../services/guest/power.js'
-import {GuestService} from '../../services/lookup/guests.js'
-import {following} from '../../services/lookup/follow-guest.js'
-import {Service} from '../../services/service.js'
-import {AgentService} from '../../services/shell/agent.js'
-import {TaskListService} from '../../services/task/list.js'
-import {TaskService} from '../../services/task/tasks.js'
-import {GuestPrograms, type GuestAccess} from '../programs/guest-programs.js'
-import {SilentVms} from './silent-vm.js'
+import {until} from '../../domain/time/until.js'
+import type {Async} from '../catalog/payload.js'
+import type {Baseline, Sandbox, TestGuest} from '../catalog/restorer.js'
+import type {InsideCheck} from '../checks/kind.js'
+import {insideCheck} from '../checks/probe.js'
+import {systemCheck} from '../checks/systemd.js'
+import {CANNOT_CHECK} from '../settings/health-check.js'
+import {inPhase, type Trial} from './trial.js'
 
-/** Test guests also have a tag with the id of their run. */
-const RUN_TAG = 'run-'
-const MOST_TASKS = 1000
-const AGENT_ON = /^1\b|\benabled=1\b/
-const RESTORES: ReadonlySet<string> = new Set(['qmrestore', 'vzrestore'])
+const BOOT_MS = 600_000
+const CHECK_MS = 300_000
+const PAUSE_MS = 5000
 
-/** What is known of a guest before its backup is tested. */
-export interface Original {
-  /** Lines of `FAILED_UNITS`. */
-  readonly failedUnits: readonly string[]
-  /** Why no program can be run in the restored VM. */
-  readonly silent?: string
+/** Restores a backup as an isolated guest, boots it and runs its health checks. Returns the names of the passed checks. */
+export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly string[]> {
+  const {autopilot, run, signal, stopwatch, warn} = trial
+  const {delayMs, keep} = autopilot.settings.restoreTests
+  return safeTry(async function* () {
+    // An interrupted attempt of this run may have left a guest. It cannot be in use, because a run tests one service at a time.
+    for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
+    const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', failed))
+    if (baseline.silent !== undefined) warn(`${baseline.silent}, so only its start is tested, and no health checks`)
+
+    const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
+    const tested = await bootAndCheck(trial, guest, baseline)
+    if (keep || signal.aborted) return tested
+    await autopilot.timing.sleep(delayMs, signal)
+    const deleted = await guest.delete()
+    const checks = yield* tested
+    yield* deleted.mapErr((failed) =>
+      inPhase('cleanup', {...failed, message: `${guest.label} is left: ${failed.message}`}),
+    )
+    return ok(checks)
+  })
 }
 
-/** Restores guests for tests, isolates and starts them, runs programs in them, and deletes them. */
-export class TestGuests extends Service {
-  private readonly inside: GuestPrograms
+function bootAndCheck(trial: Trial, guest: TestGuest, {failedUnits, silent}: Baseline): Async<readonly string[]> {
+  const {signal, stopwatch} = trial
+  return safeTry(async function* () {
+    yield* stopwatch.measure('isolate', () => guest.isolate())
+    yield* stopwatch.measure('start', () => guest.start())
+    if (silent !== undefined) return ok([yield* stopwatch.measure('boot', () => guest.watch(signal))])
 
-  constructor(
-    pve: Pve,
-    private readonly settings: Pick<RestoreTestSettings, 'storage' | 'vmids'>,
-    private readonly access: GuestAccess,
-  ) {
-    super(pve)
-    this.inside = new GuestPrograms(pve, access)
-  }
-
-  /** Lists the test guests of these runs. Only guests that have both tags and a VMID in the configured range are test guests. */
-  async list(isOurs: (run: string) => boolean): Promise<Result<readonly Guest[], Failure>> {
-    const {first, last} = this.settings.vmids
-    const finished = await this.finishRestores()
-    return (await finished.asyncAndThen(() => this.cluster.current({}))).map(({guests}) =>
-      guests.filter(({tags, vmid}) => {
-        const run = tags.find((tag) => tag.startsWith(RUN_TAG))?.slice(RUN_TAG.length)
-        return vmid >= first && vmid <= last && tags.includes(TEST_TAG) && run !== undefined && isOurs(run)
-      }),
-    )
-  }
-
-  /** Waits for running restores of test guests. They continue after their command was killed, and the guests get their tags only at the end. */
-  private async finishRestores(): Promise<Result<void, Failure>> {
-    const {first, last} = this.settings.vmids
-    const running = await this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MOST_TASKS})
-    if (running.isErr()) return err(running.error)
-    for (const {id, type, upid} of running.value.tasks) {
-      if (!RESTORES.has(type) || Number(id) < first || Number(id) > last) continue
-      await this.pve.service(TaskService).wait(upid, `restore of the test guest ${id}`, this.access.waitOptions())
-    }
-
-    return ok(undefined)
-  }
-
-  /** Checks before a restore whether programs can be run in a guest of this type. */
-  async checkAccess(type: ServiceSettings['type']): Promise<Result<void, Failure>> {
-    return type === 'lxc' ? this.inside.checkNodes() : ok(undefined)
-  }
-
-  /** Returns what can be learned from the original before a restore. It may be off, or not exist any more. */
-  async original(service: ServiceSettings): Promise<Original> {
-    const found = await this.pve.service(GuestService).find(...guestSelector(service))
-    if (found.isErr()) return {failedUnits: []}
-    const guest = found.value
-    const config = (await this.guests.config(guest)).unwrapOr({} as Record<string, unknown>)
-    if (guest.type === 'qemu' && !AGENT_ON.test(String(config['agent'] ?? '')))
-      return {failedUnits: [], silent: 'its guest agent is off'}
-    if (guest.status !== 'running') return {failedUnits: []}
-    const answered = guest.type === 'qemu' ? await this.pve.service(AgentService).ping(guest) : ok(undefined)
-    if (answered.isErr() && answered.error.details?.['reason'] === 'agent-not-answering')
-      return {failedUnits: [], silent: 'its guest agent does not answer'}
-    const failed = await this.execute(guest, `command -v systemctl >/dev/null || exit 0; ${FAILED_UNITS}`)
-    return {failedUnits: trimmedLines(failed.unwrapOr(''))}
-  }
-
-  /** Watches a started VM in which no program can be run. */
-  watch(guest: Guest, signal: AbortSignal): Promise<Result<string, Failure>> {
-    return this.pve.service(SilentVms).watch({...guest, status: 'running'}, signal)
-  }
-
-  /**
-   * True if a VM may run while it is restored: its backup is on a Proxmox Backup Server, and nothing but its network cards, which
-   * are disconnected by the restore itself, connects it to anything.
-   */
-  private async mayRunEarly(backup: string): Promise<boolean> {
-    const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
-    if (server !== true || type !== 'qemu') return false
-    const backups = this.pve.repository(BackupRepository)
-    const saved = await this.pve
-      .service(BackupInventoryService)
-      .find(backup, {})
-      .andThen(({node, volume}) => backups.config(node, volume))
-    return saved.match(
-      (text) => {
-        const others = Object.entries(parseSavedConfig(text).values).filter(([key]) => !/^(?:net\d+|onboot)$/.test(key))
-        return connections('qemu', vmid, Object.fromEntries(others)).length === 0
-      },
-      () => false,
-    )
-  }
-
-  /** @param silent true for a VM without a guest agent, which gets a serial console */
-  async restore(run: string, name: string, backup: string, silent = false): Promise<Result<Guest, Failure>> {
-    const {storage, vmids} = this.settings
-    const tags = [TEST_TAG, RUN_TAG + run]
-    const live = await this.mayRunEarly(backup)
-    const plan = await this.pve.service(BackupRestoreService).plan({
-      ...{backup, places: {}, inPlace: false, stop: false, safetyCopy: false, live, start: false},
-      // A test must not fill a thinly provisioned storage, which would stop all guests on it.
-      overcommit: false,
-      ...{name: testGuestName(name), allowDuplicate: true, vmidsOn: () => vmids},
-      settings: {
-        storage: {from: new Map(), ...defined({all: storage})},
-        // A protected guest could not be deleted after the test.
-        options: {tags: tags.join(';'), protection: '0', ...(silent && {serial0: 'socket'})},
-      },
-    })
-    const done = await plan.asyncAndThen((one) => one.apply(this.access.waitOptions()))
-    return done
-      .map(({name: given, node, type, vmid}): Guest => ({
-        ...{vmid, name: given, type, node, status: live ? 'running' : 'stopped', template: false, tags},
-      }))
-      .mapErr((failed) => ({...failed, ...defined({hint: remedyOf(failed) ?? failed.hint})}))
-  }
-
-  /** Removes passed-through devices, and checks that nothing else connects the guest to a network or to data of others. */
-  async isolate(guest: Guest): Promise<Result<void, Failure>> {
-    const read = await this.guests.config(guest)
-    if (read.isErr()) return err(read.error)
-    const devices = Object.keys(read.value).filter((key) => isPassthrough(guest.type, key, String(read.value[key])))
-    if (devices.length > 0) {
-      const removed = await this.pve
-        .service(ConfigService)
-        .plan(guest, {set: {}, delete: devices})
-        .andThen((plan) => plan.apply(this.access.waitOptions()))
-      if (removed.isErr()) return err(removed.error)
-    }
-
-    const now = await this.guests.config(guest)
-    if (now.isErr()) return err(now.error)
-    const found = connections(guest.type, guest.vmid, now.value)
-    return found.length === 0
-      ? ok(undefined)
-      : fail('refused', `${guestLabel(guest)} was not started, because it is not isolated: ${found.join('; ')}`, {
-          details: {connections: found},
-        })
-  }
-
-  async start(guest: Guest): Promise<Result<void, Failure>> {
-    if (guest.status === 'running') return ok(undefined)
-    const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
-    return started.map(() => undefined)
-  }
-
-  /** Runs a shell script in the guest. */
-  execute(guest: Guest, script: string): Promise<Result<string, Failure>> {
-    return this.inside.run({...guest, status: 'running'}, ['/bin/sh', '-c', script])
-  }
-
-  /** Deletes the incomplete guest of a failed restore. */
-  async deleteRemains(type: GuestType, vmid: number, node: string): Promise<void> {
-    const {first, last} = this.settings.vmids
-    if (vmid >= first && vmid <= last)
-      await this.delete({vmid, type, node, status: 'stopped', template: false, tags: []})
-  }
-
-  /** Deletes a test guest, unless it has lost its tags: then a user keeps it, or its VMID was reused by another guest. */
-  async delete(guest: Guest): Promise<Result<void, Failure>> {
-    const read = await following(this.cluster, guest, (one) => this.guests.config(one))
-    if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
-    const tags = parseTags(String(read.value['tags'] ?? ''))
-    if (guest.tags.some((tag) => !tags.includes(tag))) return ok(undefined)
-    const options = {unreferencedDisks: true, stopFirst: true, purge: true}
-    const deleted = await this.pve
-      .service(DeleteService)
-      .plan(guest, options, {backups: undefined, replications: undefined})
-      .andThen((plan) => plan.apply(this.access.waitOptions()))
-    return deleted.map(() => undefined)
-  }
+    const respond = async (): Promise<Result<unknown, string>> => guest.execute('true').mapErr(({message}) => message)
+    yield* stopwatch.measure('boot', () => retry(trial, BOOT_MS, respond))
+    const checks = checksOf(trial, failedUnits)
+    yield* stopwatch.measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks)))
+    return ok(checks.map(({name}) => name))
+  })
 }
 
-/** Returns a hint that names settings of the autopilot. The original hint names flags of other commands. */
-function remedyOf({details}: Failure): string | undefined {
-  if (details?.['reason'] === 'storage-full') return 'Set backup.restore_testing.storage to a storage with more room'
-  const rejected = (details?.['rejected'] ?? []) as Placement<NodeCandidate>['rejected']
-  return details?.['field'] === 'vmids' || rejected.some(({lacks}) => lacks === 'vmids')
-    ? 'Set backup.restore_testing.vmid_range to more VMIDs, or delete guests in it'
-    : undefined
+/** Returns the checks that run inside the test guest. */
+function checksOf({healthChecks, service}: Trial, failedUnits: readonly string[]): InsideCheck[] {
+  // A `command` check runs on this machine or over SSH, so it would test the original.
+  const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
+  const own = chosen.flatMap((check) => insideCheck(check) ?? [])
+  return [systemCheck(own.length === 0, failedUnits), ...own]
+}
+
+/** Fails with the first problem. A check reports a problem by printing it. */
+async function runChecks(guest: TestGuest, checks: readonly InsideCheck[]): Promise<Result<void, string>> {
+  for (const {name, script} of checks) {
+    const problem = await guest.execute(script).match(
+      (output) => output.trim(),
+      ({message}) => message,
+    )
+    if (problem !== '') return err(`${name}: ${problem.split('\n').slice(0, 3).join('; ')}`)
+  }
+
+  return ok()
+}
+
+function retry(
+  {autopilot, signal}: Trial,
+  limitMs: number,
+  attempt: () => Promise<Result<unknown, string>>,
+): Promise<Result<void, Failure>> {
+  const clock = autopilot.timing
+  let problem = ''
+  const poll = async (): Promise<Result<void, Failure> | undefined> => {
+    const done = await attempt()
+    if (done.isOk() && !signal.aborted) return ok()
+    problem = done.isErr() ? done.error : ''
+    return problem.includes(CANNOT_CHECK) ? fail('check-failed', problem) : undefined
+  }
+  const late = (why: 'interrupted' | 'timeout'): Result<void, Failure> =>
+    why === 'interrupted' ? fail(why, why) : fail('check-failed', problem)
+  return until(poll, {clock, deadline: clock.now() + limitMs, late, pauseMs: PAUSE_MS, signal})
 }

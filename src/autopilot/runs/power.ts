@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
-import type {PowerChange} from '../services/kind.js'
+import type {PowerChange} from '../catalog/hypervisor.js'
 import {kindOf} from '../services/list.js'
 import {inDependencyOrder} from '../settings/drill.js'
 import type {ServiceSettings} from '../settings/settings.js'

@@ -45,6 +45,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   protected abstract readonly kind: RunKind
   /** True if steps can be made up for that failed only because something was away. */
   protected readonly canRepeat: boolean = false
+  /** True if a missed step sends no alert of its own, because one is sent when its result has become too old. */
+  protected readonly alertsByAge: boolean = false
   /** True if the first failure ends the run. */
   protected readonly failFast: boolean = false
 
@@ -57,12 +59,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   /** Returns the targets of a recorded run. */
   protected abstract targets(names: readonly string[]): Result<readonly Target[], Failure>
 
-  protected abstract notice(result: Result<T, Failure>): Notice | undefined
-
-  /** True if a success means that earlier problems of a target are over. */
-  protected isOver(_name: string): boolean {
-    return true
-  }
+  protected abstract notice(result: Result<T, Failure>, name: string): Notice | undefined
 
   async start(targets: readonly Target[], options: Options): Promise<RunResult<T>> {
     return this.carryOut(this.plan(targets), targets, options)
@@ -170,7 +167,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   }
 
   private notify(name: string, failed: Failure): void {
-    const notice = this.notice(err(failed))
+    const notice = this.alertsByAge ? undefined : this.notice(err(failed), name)
     if (notice !== undefined) this.autopilot.part(Outbox).queue(notice.event, name, notice.text)
   }
 
@@ -208,7 +205,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     }
     const worked = await this.work(run, target, {...options, onPhase}, before)
     const result = worked.mapErr((failed) => (options.signal.aborted ? this.interrupted(name, failed) : failed))
-    const notice = this.notice(result)
+    const notice = this.notice(result, name)
     const topic = TOPICS[this.kind]
     let outcome: Outcome = 'ok'
     state.transaction(() => {
@@ -233,7 +230,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
       const outbox = this.autopilot.part(Outbox)
       if (notice !== undefined) outbox.queue(notice.event, name, notice.text)
-      else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name) && this.isOver(name))
+      else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name))
         outbox.queue('service_recovered', name, `the last ${this.kind} succeeded`, {topic})
     })
     return result.mapErr((failed) => ({
@@ -267,7 +264,7 @@ export function failureText({hint, message}: Failure): string {
 }
 
 /** True if a step is unfinished, or has to be repeated. */
-export function isOpen({outcome, state}: Step): boolean {
+function isOpen({outcome, state}: Step): boolean {
   return state !== 'done' || outcome === 'unknown' || outcome === 'missed'
 }
 

@@ -232,7 +232,7 @@ function notInstalled(name: string, problem: string, wayBack: WayBack | undefine
 
 /** Returns a hint how to restore the last backup. */
 function restoreHint(service: ServiceSettings): string {
-  const where = kindOf(service).files?.onlyCopies === undefined ? '--in-place' : '--to DIR'
+  const where = kindOf(service).layout?.onlyCopies === undefined ? '--in-place' : '--to DIR'
   return `To restore its last backup: homelab autopilot backup restore ${service.name} ${where}`
 }
 

@@ -5,7 +5,7 @@ import {readProject} from '../programs/compose.js'
 import {optional} from '../../domain/described.js'
 import {path} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ServiceKind} from './kind.js'
+import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
 
 interface ComposeProject extends ServiceSettings {
@@ -27,7 +27,7 @@ export const compose: ServiceKind = {
     ),
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
-  // tar would restore files to another place if their paths contained `..`.
+  // tar would restore files elsewhere if their paths contained `..`.
   read: ({compose: place}) => ({compose: posix.resolve(String(place))}),
   missing: ({compose: place}) =>
     place === undefined
@@ -47,16 +47,16 @@ fi`,
     const words = change === 'start' ? ['up', '--detach', '--no-recreate'] : ['stop']
     return programs.run({command, args: [...args, ...words], host})
   },
-  files: {
+  ...fromFiles({
     async paths({compose: place, exclude, host, name}: ComposeProject, programs) {
       const found = await projectPaths({path: place, host}, exclude, programs)
       return found.mapErr((failed) => ({...failed, message: `cannot back up ${name}: ${failed.message}`}))
     },
-    areSingle: true,
-    placeOfCommands: ({compose: place}: ComposeProject) => place,
+    allowsDirectRead: true,
+    hookFolder: ({compose: place}: ComposeProject) => place,
     onlyCopies: {
       reason: 'newer files would stay in its volumes',
       hint: 'Use --to DIR, stop the project, and replace its folders',
     },
-  },
+  }),
 }

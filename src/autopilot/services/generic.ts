@@ -1,4 +1,4 @@
-import type {ServiceKind} from './kind.js'
+import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings, listedFiles, missingPaths} from './paths.js'
 
 /** Folders and files. */
@@ -8,5 +8,5 @@ export const generic: ServiceKind = {
     'A service that backs up any folders and files that you list. The service type `generic` has no built-in health check.',
   settings: fileSettings,
   missing: missingPaths,
-  files: listedFiles,
+  ...fromFiles(listedFiles),
 }

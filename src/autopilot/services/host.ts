@@ -2,13 +2,14 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Programs} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ServiceKind} from './kind.js'
-import {checkPaths, fileSettings, locate, withLinkTargets} from './paths.js'
+import {checkPaths, locate, withLinkTargets} from '../sources/paths.js'
+import {fromFiles, type ServiceKind} from './kind.js'
+import {fileSettings} from './paths.js'
 
 /** The configuration of a Proxmox VE node, which is needed to replace it by a new installation. */
 const NODE_PATHS = ['/etc/pve', '/etc/network/interfaces', '/etc/hosts', '/etc/hostname']
 /** The database behind /etc/pve. It must not be replaced on a running node. */
-export const DATABASE = '/var/lib/pve-cluster/config.db'
+const DATABASE = '/var/lib/pve-cluster/config.db'
 const OTHER_PATHS = ['/etc']
 
 /** The configuration of a computer. */
@@ -17,8 +18,9 @@ export const host: ServiceKind = {
   description:
     'The system configuration of a host. Without `backup_paths`, the backup of a `host` service contains `/etc`. On a Proxmox VE node, the default backup of a `host` service contains `/etc/pve`, the cluster database, the network configuration and the host names.',
   settings: fileSettings,
-  files: {
+  ...fromFiles({
     paths: pathsOf,
+    database: DATABASE,
     async restorable(service, programs) {
       const paths = service.paths.length > 0 ? ok(service.paths) : await defaultPaths(service, programs)
       return paths.isErr() ? paths : ok(await withLinkTargets(paths.value, service.host, programs))
@@ -30,14 +32,14 @@ export const host: ServiceKind = {
         hint: `Use --to DIR, and copy what you need. To replace all of /etc/pve: systemctl stop pve-cluster, copy ${DATABASE}, and restart the node`,
       })
     },
-  },
+  }),
 }
 
 async function pathsOf(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>> {
   return service.paths.length > 0 ? checkPaths(service, service.paths, programs) : defaultPaths(service, programs)
 }
 
-/** Returns what is backed up of a host without `backup_paths`. */
+/** Returns the paths to back up for a host without `backup_paths`. */
 async function defaultPaths(
   service: Pick<ServiceSettings, 'host'>,
   programs: Programs,

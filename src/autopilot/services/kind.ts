@@ -2,77 +2,45 @@ import type {Result} from 'neverthrow'
 import type * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
-import type {Programs} from '../programs/program.js'
+import type {Hypervisor, PowerChange} from '../catalog/hypervisor.js'
+import type {Source} from '../catalog/source.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ProgramUpdate, Updater} from '../settings/update.js'
+import {fileSource} from '../sources/files.js'
+import type {ServiceFiles} from '../sources/kind.js'
 
-export type PowerChange = 'start' | 'stop'
-
-/** The settings of a service as they are in the autopilot file. */
+/** The settings of a service as written in the config file. */
 export type Fields = Readonly<Record<string, unknown>>
 
-/** A setting that is missing in the autopilot file. */
+/** A setting that is missing from the config file. */
 export interface Missing {
   readonly path: readonly string[]
   readonly remedy: string
 }
 
-/** How services of a kind are found on a host, to write a first autopilot file. */
+/** How services of a kind are found on a host, to write a first config file. */
 export interface Finder {
-  /** Shell script that prints a line for each service: the type of the service, a space, and its place. */
+  /** Shell script that prints a line for each service: the type of the service, a space, and its name or folder. */
   readonly script: string
   read(place: string): Found
 }
 
-/** What is known of a service that was found. */
+/** A service that was found on a host. */
 export interface Found {
   readonly name: string
-  /** Setting for this name if the service gets another one in the autopilot file. */
+  /** The key that stores this name if the service is named differently in the config file. */
   readonly nameSetting?: string
-  /** Further settings for the autopilot file. */
+  /** Further settings for the config file. */
   readonly settings?: Fields
 }
 
-type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
-
-/** How a service is backed up and restored as files. */
-export interface ServiceFiles {
-  /** Returns the absolute paths to back up. Fails if some do not exist. */
-  paths(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
-  /**
-   * Returns the folders and files that a restore in place may write to. They come from the autopilot file and the host, and never
-   * from the backup. Default: `paths`.
-   */
-  restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
-  /** True if restic can read the files itself, without tar. Default: only those that the autopilot file lists. */
-  readonly areSingle?: boolean
-  /** Returns what to do if a backup has files elsewhere. */
-  foreignHint?(service: ServiceSettings): string
-  /** Returns a folder, or a file in it, in which `pre` and `post` run. Default: the home folder of the user. */
-  placeOfCommands?(service: ServiceSettings): string
-  /** Keeps the files unchanged while they are read. Afterwards, `thaw` always runs. */
-  readonly freeze?: Step
-  readonly thaw?: Step
-  /** Writes the files to back up into an empty folder, if `paths` cannot be read directly. Returns warnings. */
-  write?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<readonly string[], Failure>>
-  /** Puts back the restored files of such a folder. */
-  putBack?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<void, Failure>>
-  /** Why a restore in place is never possible, and what to do instead. */
-  readonly onlyCopies?: {readonly reason: string; readonly hint: string}
-  /** Fails if a restore in place is not possible on the host. */
-  readonly checkInPlace?: Step
-  /** Run before and after files are restored in place. */
-  readonly beforeRestore?: Step
-  readonly afterRestore?: Step
-}
-
-/** A kind of service. Each has its own file with all that differs between them. */
+/** A kind of service. Each has its own file with everything that is specific to it. */
 export interface ServiceKind {
-  /** The `type` of the service in the autopilot file. */
+  /** The `type` of the service in the config file. */
   readonly type: string
   /** Explains the type in editors and in the reference. */
   readonly description: string
-  /** Settings in the autopilot file, besides those that all services have. */
+  /** Settings in the config file, besides those that all services have. */
   readonly settings: Readonly<Record<string, z.ZodMiniType>>
   /** What to do instead of using settings for files that this kind does not have. */
   readonly withoutFiles?: string
@@ -80,13 +48,31 @@ export interface ServiceKind {
   read?(settings: Fields): Partial<ServiceSettings>
   /** Returns required settings that are missing. */
   missing?(settings: Fields): readonly Missing[]
-  /** Returns the health checks of services for which the autopilot file has none, without their time limits. */
+  /** Returns the health checks of services that have none in the config file, without their time limits. */
   checks?(service: Partial<ServiceSettings>): readonly (Fields & {readonly type: string})[]
   readonly finder?: Finder
-  /** Absent for guests of Proxmox VE, which it backs up itself. */
-  readonly files?: ServiceFiles
+  /** Returns the driver that backs up and restores a service of this kind. */
+  source(service: ServiceSettings, autopilot: Autopilot): Source
+  /** Set if `source` reads files. Estimates use it to measure the files without making a backup. */
+  readonly layout?: ServiceFiles
   /** Starts or stops a service, and waits until this is done. Absent if such services do not run by themselves. */
   power?(change: PowerChange, service: ServiceSettings, autopilot: Autopilot): PromiseLike<Result<unknown, Failure>>
-  /** Returns what updates a service, and undoes that. Default: programs on its host, without snapshots. */
-  updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): Promise<Result<Updater, Failure>>
+  /** Returns the updater of a service. Default: programs on its host, without snapshots. */
+  updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): PromiseLike<Result<Updater, Failure>>
+}
+
+/** Returns the members of a kind whose services are backed up as files. */
+export function fromFiles(layout: ServiceFiles): Pick<ServiceKind, 'layout' | 'source'> {
+  return {layout, source: (service, autopilot) => fileSource(service, layout, autopilot)}
+}
+
+/** Returns the members of a kind whose services are the guests of a hypervisor. */
+export function fromHypervisor(
+  driver: (service: ServiceSettings, autopilot: Autopilot) => Hypervisor,
+): Pick<ServiceKind, 'power' | 'source' | 'updater'> {
+  return {
+    source: driver,
+    power: (change, service, autopilot) => driver(service, autopilot).power(change),
+    updater: (service, update, autopilot) => driver(service, autopilot).updater(update),
+  }
 }

@@ -1,14 +1,10 @@
-import {ok, type Result} from 'neverthrow'
+import {posix} from 'node:path'
 import * as z from 'zod/mini'
-import {fail, type Failure} from '../../domain/failure.js'
-import {CHECK_OFF, DEFINE, DOMAIN_POWER, domainPaths, FREEZE, runVirsh, THAW} from '../programs/libvirt.js'
-import type {Programs} from '../programs/program.js'
 import {optional} from '../../domain/described.js'
+import {domainFiles, libvirtGuest} from '../hypervisors/libvirt.js'
 import {path} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {DomainSnapshots} from '../updates/domains.js'
-import {hostUpdater} from '../updates/hosts.js'
-import type {Fields, ServiceKind} from './kind.js'
+import {fromHypervisor, type Fields, type ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
 
 interface DomainService extends ServiceSettings {
@@ -36,7 +32,11 @@ export const libvirt: ServiceKind = {
     pre,
   },
   withoutFiles: 'add a second service of type generic',
-  read: ({domain, name}) => ({domain: String(domain ?? name)}),
+  read: ({backup_paths: folders, domain, name}) => ({
+    domain: String(domain ?? name),
+    paths: [],
+    ...(Array.isArray(folders) && {restorePaths: folders.map((folder) => posix.resolve(String(folder)))}),
+  }),
   missing({update}) {
     const {host: address, strategy} = Object(update) as Fields
     return update === undefined || address !== undefined || strategy === 'plugin'
@@ -56,34 +56,6 @@ export const libvirt: ServiceKind = {
 fi`,
     read: (name) => ({name, nameSetting: 'domain'}),
   },
-  power: (change, service, {programs}) => runVirsh(DOMAIN_POWER[change], service, programs),
-  async updater(service, update, autopilot) {
-    const snapshots = update.snapshot ? new DomainSnapshots(service, autopilot.programs) : undefined
-    return ok(hostUpdater(service, update, autopilot, autopilot.signal, snapshots))
-  },
-  files: {
-    paths: domainPaths,
-    async restorable(service, programs) {
-      // The definition of the virtual machine names its disks. Without it, only the usual folders and those of the file are known.
-      const disks = (await domainPaths(service, programs)).unwrapOr([])
-      return ok([...disks, ...service.paths, '/etc/libvirt/qemu', '/var/lib/libvirt'])
-    },
-    foreignHint: ({name}) =>
-      `If its disks belong there, add the folder to backup_paths of ${name}. To look at the backup: --to DIR`,
-    freeze: (service, programs) => run(FREEZE, service, programs),
-    thaw: (service, programs) => run(THAW, service, programs),
-    async beforeRestore(service, programs) {
-      const ready = await run(CHECK_OFF, service, programs)
-      return ready.isOk()
-        ? ready
-        : fail('refused', `cannot replace the disks of ${service.name}: ${ready.error.message}`, {
-            hint: `Shut it down first: homelab autopilot stop ${service.name}`,
-          })
-    },
-    afterRestore: (service, programs) => run(DEFINE, service, programs),
-  },
-}
-
-async function run(script: string, service: ServiceSettings, programs: Programs): Promise<Result<void, Failure>> {
-  return (await runVirsh(script, service, programs)).map(() => undefined)
+  ...fromHypervisor(libvirtGuest),
+  layout: domainFiles,
 }

@@ -3,7 +3,7 @@ import {compose} from './compose.js'
 import {generic} from './generic.js'
 import {lxc, vm} from './guest.js'
 import {host} from './host.js'
-import type {ServiceFiles, ServiceKind} from './kind.js'
+import type {ServiceKind} from './kind.js'
 import {libvirt} from './libvirt.js'
 import {plugin} from './plugin.js'
 import {systemd} from './systemd.js'
@@ -13,14 +13,4 @@ export const SERVICES: readonly ServiceKind[] = [vm, lxc, host, compose, libvirt
 
 export function kindOf({type}: Pick<ServiceSettings, 'type'>): ServiceKind {
   return SERVICES.find((kind) => kind.type === type)!
-}
-
-/** True for guests of Proxmox VE. Of all other services, files are backed up. */
-export function isGuestService(service: Pick<ServiceSettings, 'type'>): boolean {
-  return kindOf(service).files === undefined
-}
-
-/** Returns how a service is backed up as files. Only for services that are no guests of Proxmox VE. */
-export function filesOf(service: Pick<ServiceSettings, 'type'>): ServiceFiles {
-  return kindOf(service).files!
 }

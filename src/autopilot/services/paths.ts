@@ -1,11 +1,11 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import type {Programs, RemoteHost} from '../programs/program.js'
+import {fail} from '../../domain/failure.js'
 import {optional} from '../../domain/described.js'
 import {path, sshAddress, text} from '../settings/fields.js'
-import type {ServiceSettings} from '../settings/settings.js'
-import type {Fields, Missing, ServiceFiles} from './kind.js'
+import type {ServiceFiles} from '../sources/kind.js'
+import {checkPaths, withLinkTargets} from '../sources/paths.js'
+import type {Fields, Missing} from './kind.js'
 
 /** Settings of services whose files are on a host. */
 export const fileSettings = {
@@ -30,6 +30,10 @@ export const fileSettings = {
     z.array(text),
     'Files to exclude from the backup, as name patterns such as `*.tmp` or as absolute paths.',
   ),
+  volatile: optional(
+    z.array(text),
+    'Folders whose contents routinely come and go, as name patterns such as `inbox` or as absolute paths. The autopilot backs up these folders, but does not report files that disappear from them.',
+  ),
 }
 
 /** Returns a problem if a service has no `backup_paths` although it is backed up. */
@@ -38,51 +42,7 @@ export function missingPaths({backup, backup_paths: paths}: Fields): readonly Mi
   return backup === false || isListed ? [] : [{path: ['backup_paths'], remedy: 'list the folders to back up'}]
 }
 
-const LOCATE = `for file; do
-if [ ! -e "$file" ]; then printf 'missing %s\\n' "$file"
-elif [ -L "$file" ]; then printf 'target %s\\n' "$(readlink -f -- "$file")"; fi
-done`
-
-/** Returns which paths do not exist on a host, and where symbolic links among them lead to. */
-export async function locate(
-  paths: readonly string[],
-  host: RemoteHost | undefined,
-  programs: Programs,
-): Promise<Result<{readonly missing: readonly string[]; readonly targets: readonly string[]}, Failure>> {
-  return (await programs.run({command: 'sh', args: ['-c', LOCATE, 'sh', ...paths], host})).map((text) => {
-    const after = (mark: string): string[] =>
-      text.split('\n').flatMap((line) => (line.startsWith(mark) ? line.slice(mark.length) : []))
-    return {missing: after('missing '), targets: after('target ')}
-  })
-}
-
-/** Returns the paths together with the targets of symbolic links among them. Fails if some do not exist. */
-export async function checkPaths(
-  {host, name}: ServiceSettings,
-  paths: readonly string[],
-  programs: Programs,
-): Promise<Result<readonly string[], Failure>> {
-  return (await locate(paths, host, programs)).andThen(({missing, targets}) =>
-    missing.length === 0
-      ? ok([...new Set([...paths, ...targets])])
-      : err(
-          failure('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
-            hint: 'Check whether its disk is mounted, or remove it from backup_paths',
-          }),
-        ),
-  )
-}
-
-/** Returns paths together with the targets of symbolic links among them, also if some do not exist any more. */
-export async function withLinkTargets(
-  paths: readonly string[],
-  host: RemoteHost | undefined,
-  programs: Programs,
-): Promise<readonly string[]> {
-  return [...paths, ...(await locate(paths, host, programs)).map(({targets}) => targets).unwrapOr([])]
-}
-
-/** The files of services whose `backup_paths` are in the autopilot file. */
+/** The files of services whose `backup_paths` are in the config file. */
 export const listedFiles: ServiceFiles = {
   paths: async (service, programs) =>
     service.paths.length === 0

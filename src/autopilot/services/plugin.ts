@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../programs/plugin.js'
@@ -6,14 +5,15 @@ import type {Programs} from '../programs/program.js'
 import {optional} from '../../domain/described.js'
 import {pluginKeys, pluginName} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ServiceKind} from './kind.js'
+import {hasFiles} from '../sources/staging.js'
+import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
 
 interface PluginService extends ServiceSettings {
   readonly plugin: Plugin
 }
 
-const {exclude, post, pre} = fileSettings
+const {exclude, post, pre, volatile} = fileSettings
 
 /** Something that only a plugin can read and restore. */
 export const plugin: ServiceKind = {
@@ -28,22 +28,23 @@ export const plugin: ServiceKind = {
     exclude,
     post,
     pre,
+    volatile,
   },
   withoutFiles: 'put it into options, for the plugin',
   power: (action, service: PluginService, {programs}) => run(service, {action}, programs),
-  files: {
+  ...fromFiles({
     // There are no paths before a backup, because the plugin writes its files only then.
     paths: async ({plugin: own}: PluginService) => own.find().map(() => []),
     async write(service: PluginService, directory, programs) {
       return (await run(service, {action: 'backup', directory}, programs)).andThen(({warnings = []}) =>
-        fs.readdirSync(directory, {recursive: true, withFileTypes: true}).some((entry) => !entry.isDirectory())
+        hasFiles(directory)
           ? ok(warnings)
           : fail('check-failed', `plugin ${service.plugin.name} wrote no files for the backup of ${service.name}`),
       )
     },
     putBack: async (service: PluginService, directory, programs) =>
       (await run(service, {action: 'restore', directory}, programs)).map(() => undefined),
-  },
+  }),
 }
 
 function run(

@@ -1,6 +1,6 @@
 import {unitCheck} from '../checks/systemd.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ServiceKind} from './kind.js'
+import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings, listedFiles, missingPaths} from './paths.js'
 
 interface UnitService extends ServiceSettings {
@@ -15,7 +15,7 @@ export const systemd: ServiceKind = {
   missing: missingPaths,
   read: ({name, unit = name}) => ({unit: String(unit)}),
   checks: ({unit}: UnitService) => [unitCheck(unit)],
-  files: listedFiles,
+  ...fromFiles(listedFiles),
   power: (change, {host, unit}: UnitService, {programs}) =>
     programs.run({command: 'systemctl', args: [change, '--', unit], host}),
 }

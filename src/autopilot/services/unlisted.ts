@@ -4,13 +4,13 @@ import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import type {Autopilot} from '../autopilot.js'
-import {isGuestService} from './list.js'
 import {isListedAs, isNameUnknown, isTestGuest} from '../settings/known-guest.js'
+import {isInCluster} from '../settings/target.js'
 
 /** Guests that the autopilot file doesn't name, e.g. because they are newer than the file. Templates don't count. */
 export async function unlistedGuests(autopilot: Autopilot): Promise<Result<readonly Guest[], Failure>> {
   const {restoreTests, services, skipped} = autopilot.settings
-  const listed = [...services, ...skipped].filter((service) => isGuestService(service))
+  const listed = [...services, ...skipped].filter((service) => isInCluster(service))
   return (await autopilot.cluster()).asyncAndThen((pve) =>
     pve
       .repository(Inventory)

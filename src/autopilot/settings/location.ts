@@ -1,4 +1,6 @@
+import path from 'node:path'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../domain/text/ip-address.js'
+import type {BackupSettings} from './settings.js'
 
 /** Where something is. */
 export interface Location {
@@ -62,4 +64,15 @@ export function mountedShare(folder: string, mounts: string): string | undefined
 /** Returns the server of a network share. */
 export function shareServer(share: string): string | undefined {
   return /^(?:\/\/)?(?:[^@/]*@)?(\[[^\]]+\]|[^:/]+)/.exec(share)?.[1]?.replace(/^\[|\]$/g, '')
+}
+
+/** Returns the address of the restic repository, which may contain a login. Undefined if the settings describe none. */
+export function repositoryAddress({backend, repository, root}: BackupSettings): string | undefined {
+  if (backend !== 'restic') return undefined
+  return repository ?? (root === undefined ? undefined : path.join(root, 'restic'))
+}
+
+/** Removes the user name and password from the address of a repository. */
+export function withoutLogin(repository: string): string {
+  return repository.replace(/\/\/[^/]*@/, '//')
 }

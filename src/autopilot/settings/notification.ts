@@ -18,7 +18,8 @@ export const EVENTS = {
   backup_success: {problem: false, title: 'backed up', topic: 'backup', isEnd: true},
   backup_failed: {problem: true, title: 'backup failed', topic: 'backup'},
   backup_stale: {problem: true, title: 'no recent backup', topic: 'backup'},
-  copies_kept: {problem: true, title: 'old copies not deleted', topic: 'backup'},
+  backup_notice: {problem: true, title: 'please review', topic: 'backup'},
+  copies_kept: {problem: true, title: 'old backups not deleted', topic: 'backup'},
   update_available: {problem: false, title: 'update available'},
   update_success: {problem: false, title: 'updated', topic: 'update', isEnd: true},
   update_failed: {problem: true, title: 'update failed', topic: 'update'},
@@ -66,6 +67,8 @@ export interface Notification {
   readonly event: NotificationEvent
   readonly service: string
   readonly text: string
+  /** Replaces the title of the event. */
+  readonly title?: string
   /** ms since 1970 */
   readonly createdAt: number
   /** Absent for news. */
@@ -119,7 +122,7 @@ function titleOf(group: readonly Notification[]): string {
   const [first] = group
   if (first === undefined) return ''
   const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
-  const {title} = EVENTS[first.event]
+  const title = first.title ?? EVENTS[first.event].title
   const state = first.phase === 'unstable' ? 'unstable' : first.phase === 'lasts' ? `still ${title}` : title
   return [names, state].filter(Boolean).join(': ')
 }

@@ -30,13 +30,19 @@ export interface ServiceSettings {
   readonly guestName?: string
   /** True for a guest that was deleted. Its backups are kept. Only with `guests: all`. */
   readonly isGone?: true
+  /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is away for a week. */
+  readonly maxAgeMs?: number
   /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
   readonly storage?: string
   /** Host of the files. Default: this computer. Not for guests. */
   readonly host?: RemoteHost
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
   readonly paths: readonly string[]
+  /** Additional folders that a restore in place may write to. They are not backed up. This is `backup_paths` of a libvirt VM. */
+  readonly restorePaths?: readonly string[]
   readonly exclude: readonly string[]
+  /** Paths and name patterns of directories whose contents routinely come and go. They are backed up, but raise no notices. */
+  readonly volatile?: readonly string[]
   /** File name pattern of the SQLite databases among the files. */
   readonly sqlite?: string
   /** Folder or file of the Compose project. Only for `docker`. */
@@ -118,6 +124,8 @@ export interface BackupSettings {
   readonly repository?: string
   readonly repositoryPassword?: ReadSecret
   readonly retention: Retention
+  /** Age of the newest backup at which it becomes a problem, in ms. Default: two intervals of the schedule. */
+  readonly maxAgeMs?: number
   readonly compression: Compression
   readonly compressionLevel?: number
   /** Used for archives on a machine that lacks the program for `compression`. Absent if the user chose the algorithm. */
@@ -126,9 +134,11 @@ export interface BackupSettings {
   readonly variables?: () => Result<Readonly<Record<string, string>>, Failure>
 }
 
-/** A further place for backups, where a copy of each new one goes. */
-export interface CopyPlace {
+/** Where backups are stored: the primary destination, or one that receives copies. */
+export interface DestinationSettings {
   readonly name: string
+  /** Set for the destination that receives new backups. */
+  readonly isPrimary?: true
   /** Services that are copied there; absent for all that are backed up. */
   readonly services?: readonly string[]
   /** When copies are made; absent to make them after each backup. */
@@ -175,8 +185,8 @@ export interface AutopilotSettings {
   /** Time limit for programs that have no shorter one, in ms. */
   readonly programMs: number
   readonly backup: BackupSettings
-  /** Further places for all backups. */
-  readonly copies: readonly CopyPlace[]
+  /** The destinations that receive copies. */
+  readonly copies: readonly DestinationSettings[]
   readonly monitoring: MonitoringSettings
   readonly updates: UpdateSchedule
   readonly restoreTests: RestoreTestSettings

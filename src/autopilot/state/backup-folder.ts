@@ -2,77 +2,9 @@ import {spawn} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {err, ok, type Result} from 'neverthrow'
-import {fail, failure, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
-import {shellWord} from '../../domain/text/shell-words.js'
-import {readRegular} from './regular-file.js'
-import type {AutopilotState} from './state.js'
-
-const MOST_BYTES = 4096
-const MARK = '.homelab-backups'
-
-/**
- * Checks that backups go to the same disk as before. If that disk is not mounted, its folder is empty and belongs to another
- * disk.
- * @param create create a missing folder, for the first backup; otherwise it counts as empty
- * @param accept start a new folder if the known one is missing
- * @param verb the one that does so
- */
-export function checkBackupFolder(
-  root: string,
-  state: Pick<AutopilotState, 'rootId' | 'setRootId'>,
-  {
-    accept,
-    verb,
-    create,
-    newId,
-  }: {readonly accept: boolean; readonly verb: 'copy' | 'run'; readonly create: boolean; newId(): string},
-): Result<void, Failure> {
-  const file = path.join(root, MARK)
-  const known = state.rootId(root)
-  try {
-    const found = fs.existsSync(file) ? readRegular(file, MOST_BYTES).trim() : undefined
-    if (known !== undefined && found !== known && !accept) {
-      return err(
-        failure('refused', `${root} is not the folder that earlier backups are in; is its disk connected?`, {
-          hint: `Check whether its disk is mounted${create ? `. For a new disk, once it is mounted: homelab autopilot backup ${verb} --accept-changes` : ''}`,
-          details: {reason: 'folder-away', root},
-        }),
-      )
-    }
-
-    if (!create) return ok(undefined)
-    const id = found ?? newId()
-    if (found === undefined) {
-      const disk = accept
-        ? undefined
-        : unmounted(fs.existsSync(root) ? fs.realpathSync(root) : root, read('/etc/fstab'), read('/proc/self/mounts'))
-      if (disk !== undefined) {
-        return fail('refused', `no disk is mounted on ${disk}, although /etc/fstab has one for it`, {
-          hint: `Mount it: mount ${shellWord(disk)}. To use the folder as it is: homelab autopilot backup ${verb} --accept-changes`,
-          details: {reason: 'folder-away', root},
-        })
-      }
-
-      fs.mkdirSync(root, {recursive: true, mode: 0o700})
-      fs.writeFileSync(file, `${id}\n`, {mode: 0o600})
-    }
-
-    if (id !== known) state.setRootId(root, id)
-    return ok(undefined)
-  } catch (error) {
-    const {code, message} = error as NodeJS.ErrnoException
-    return err(
-      failure(code === 'ENOSPC' ? 'no-capacity' : 'refused', `cannot write to ${root}: ${message}`, {
-        hint: 'Check its permissions and free space, or set backup.root to another folder',
-      }),
-    )
-  }
-}
-
-const read = (file: string): string => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '')
+import {mountedShare} from '../settings/location.js'
 
 /**
  * Returns the mount point from `fstab` on which a folder should be, if that is not mounted.
@@ -100,10 +32,11 @@ export function missingDisks(fstab: string, mounts: string): string[] {
 /** Disks whose source may be any name. Others have a device or an address. */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
-/** Returns where disks and network shares are mounted, without the file systems that the kernel makes up. */
+/** Returns where disks and network shares are mounted, without virtual filesystems such as /proc. */
 export function mountedDisks(mounts: string): string[] {
-  const isDisk = (one: Mount): boolean => /[/:]/.test(one.source) || DISK_TYPES.test(one.type)
-  return mountsIn(mounts).flatMap((one) => (isDisk(one) ? one.point : []))
+  return mountsIn(mounts).flatMap(({point, source, type}) =>
+    /[/:]/.test(source) || DISK_TYPES.test(type) ? point : [],
+  )
 }
 
 interface Mount {
@@ -122,22 +55,22 @@ function mountsIn(table: string): Mount[] {
     .map(([source = '', point = '', type = '', options = '']) => ({source, point: plain(point), type, options}))
 }
 
-const PATIENCE_MS = 5000
+const TIMEOUT_MS = 5000
 
 /**
- * Looks at a folder from another process. If its server is dead, Linux waits for it for ever, and an access from here would hold up
- * everything that this process does.
+ * True if a folder responds. The check runs in another process, because Linux waits forever for a dead server, and that would
+ * block this process.
  */
-export async function doesAnswer(folder: string, patienceMs = PATIENCE_MS): Promise<boolean> {
-  const look = spawn('stat', ['-f', '--', folder], {stdio: 'ignore'})
+export async function doesAnswer(folder: string, timeoutMs = TIMEOUT_MS): Promise<boolean> {
+  const probe = spawn('stat', ['-f', '--', folder], {stdio: 'ignore'})
   return new Promise((resolve) => {
     const timer = setTimeout(() => {
-      look.kill('SIGKILL')
-      look.unref()
+      probe.kill('SIGKILL')
+      probe.unref()
       resolve(false)
-    }, patienceMs)
+    }, timeoutMs)
     for (const event of ['close', 'error'])
-      look.once(event, () => {
+      probe.once(event, () => {
         clearTimeout(timer)
         resolve(true)
       })
@@ -157,7 +90,7 @@ export function freeBytes(root: string): number | undefined {
 /** The next backups may be this much larger than the last ones. */
 const GROWTH = 1.1
 /** Share of free space that a repository needs, whose next backup has an unknown size. */
-const LEAST_FREE = 0.05
+const MIN_FREE_SHARE = 0.05
 
 /**
  * Returns why the next backups will not fit into a folder; undefined if they will.
@@ -168,7 +101,7 @@ export function lackOfRoom(root: string, newest: readonly string[] | undefined):
     const {bavail, blocks, bsize} = fs.statfsSync(root)
     const free = bavail * bsize
     if (newest === undefined)
-      return free >= blocks * bsize * LEAST_FREE ? undefined : `almost full: only ${formatSize(free)} are free`
+      return free >= blocks * bsize * MIN_FREE_SHARE ? undefined : `almost full: only ${formatSize(free)} are free`
     const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
     return free >= needed * GROWTH
       ? undefined
@@ -196,4 +129,31 @@ export function isPrivate(folder: string): boolean {
   const {mode, uid} = fs.statSync(folder)
   const isOurs = uid === 0 || uid === os.userInfo().uid
   return isOurs && (mode & 0o022) === 0 && !SHARED.has(fs.statfsSync(folder).type >>> 0)
+}
+
+/** Returns the network share that a folder is on now, such as `nas.lan:/backups`. Never accesses the folder itself. */
+export function shareOf(folder: string): string | undefined {
+  try {
+    return mountedShare(folder, fs.readFileSync('/proc/self/mounts', 'utf8'))
+  } catch {
+    return undefined
+  }
+}
+
+/** True if two folders or URLs are the same. The folders do not have to exist yet, but the first one must respond. */
+export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
+  if (first === undefined || second === undefined) return false
+  if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
+  // The second folder may be on a dead server, where every access would hang.
+  return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
+}
+
+function identityOf(folder: string): string {
+  try {
+    const {dev, ino} = fs.statSync(folder, {bigint: true})
+    return `${dev} ${ino}`
+  } catch {
+    const parent = path.dirname(folder)
+    return parent === folder ? folder : `${identityOf(parent)}/${path.basename(folder)}`
+  }
 }

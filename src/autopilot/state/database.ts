@@ -1,28 +1,13 @@
 import {randomUUID} from 'node:crypto'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
+import {CATALOG_MIGRATION} from './catalog-migration.js'
+import {contentsOf, salvage, writeBack, type Contents} from './memory-copy.js'
+import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
 
-interface Statement {
-  all(...values: readonly unknown[]): unknown[]
-  get(...values: readonly unknown[]): unknown
-  run(...values: readonly unknown[]): {readonly changes: bigint | number}
-}
-
-/** The part of `node:sqlite` that is used. Older versions of Node need a package with the same functions. */
-export interface SqliteModule {
-  readonly DatabaseSync: new (file: string) => Sqlite
-}
-
-interface Sqlite {
-  exec(sql: string): void
-  prepare(sql: string): Statement
-  close(): void
-}
-
-export type Row = Readonly<Record<string, number | string | null>>
+export type {Row, SqliteModule}
 
 const kindIn = (name: string): string =>
   `case when ${name} = 'internet connection' then 'internet' when ${name} = 'Proxmox VE API' then 'api'
@@ -108,47 +93,51 @@ const MIGRATIONS = [
   `create table daemons (holder text not null, file text not null, primary key (holder, file)) strict;`,
   `create table trials (file text primary key, simulator text not null, since integer not null) strict;
    create table templates (file text primary key, vmids text not null) strict;`,
+  CATALOG_MIGRATION,
+  `alter table outbox add column title text;`,
 ]
 
 const HOUR_MS = 3_600_000
 const FILE = 'autopilot.db'
-const MEMORY = '/dev/shm'
+/** How long a statement waits for another process's transaction. A process that can continue in memory gives up earlier. */
+const BUSY_MS = {withoutFallback: 10_000, withFallback: 5000, reconnect: 200}
 
-/** True if SQLite reports that the disk is full, read-only or broken. */
-export const isUnwritable = (error: unknown): boolean =>
-  /disk is full|disk I\/O error|readonly database|unable to open/.test(textOf(error)) || isDamage(error)
-/** True for SQLITE_CORRUPT and SQLITE_NOTADB. The next start replaces such a database. */
-const isDamage = (error: unknown): boolean => /malformed|not a database/.test(textOf(error))
+/** An error of SQLite, as opposed to an error of the code inside a transaction. */
+class SqliteError extends Error {}
 
-interface Opened {
+interface Connection {
+  /** A failure on `disk` leads to a `copy` in memory, and a failure there to an `empty` database in memory. */
+  readonly mode: 'copy' | 'disk' | 'empty'
   readonly sqlite: Sqlite
   /** New path of a database that was damaged, and replaced by an empty one. */
   readonly damaged?: string | undefined
+  /** Why the file is not used. */
+  readonly outage?: string
+  /** The rows that a copy started with. */
+  readonly baseline?: Contents
 }
 
 /** The state of the autopilot in an SQLite file, which all processes of a user share. */
 export class Database {
   readonly #statements = new Map<string, Statement>()
-  #isWriting = false
-  #isOpen = false
+  #isInTransaction = false
 
   private constructor(
-    private opened: Opened,
-    /** Continues with a copy of the database in memory. Undefined if that is not allowed, or has already happened. */
-    private inMemory: ((problem: unknown) => Opened) | undefined,
-    /** True if the database is in memory, so that changes are lost at the end. */
-    public isTemporary = false,
+    private readonly file: string,
+    private readonly module: SqliteModule,
+    private connection: Connection,
+    private readonly onFallback: ((problem: string) => void) | undefined,
   ) {}
 
   /**
-   * Opens the database in a folder.
-   * @param onUnwritable called if the folder cannot be written; a copy in memory is then used. Without this function, the call
-   * fails.
+   * Opens the database in a folder. Fails with `not-supported` if Node has no SQLite.
+   * @param onFallback makes the database continue in memory after any error, now or in a later statement, and is called once per
+   * outage. Without it, opening fails with `not-supported` (newer version) or `unexpected`, and statements throw.
    */
   static open(
     folder: string,
     module: SqliteModule | undefined,
-    onUnwritable?: (problem: string) => void,
+    onFallback?: (problem: string) => void,
   ): Result<Database, Failure> {
     if (module === undefined) {
       return err(
@@ -158,153 +147,220 @@ export class Database {
       )
     }
 
-    const inMemory = (problem: unknown): Opened => {
-      const opened = openCopy(folder, module)
-      onUnwritable?.(textOf(problem))
-      return opened
-    }
-    try {
-      return openIn(folder, module).map((opened) => new Database(opened, onUnwritable && inMemory))
-    } catch (error) {
-      try {
-        if (onUnwritable !== undefined) return ok(new Database(inMemory(error), undefined, true))
-      } catch {
-        // The database cannot be read either, so the first error is returned.
-      }
-
-      return err(
-        failure('unexpected', `cannot open ${path.join(folder, FILE)}: ${textOf(error)}`, {
-          hint: `Check the permissions and the free space of ${folder}`,
-        }),
-      )
-    }
+    const file = path.join(folder, FILE)
+    const opened = openOnDisk(file, module, onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback)
+    if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
+    if (onFallback === undefined) return err(opened.error)
+    onFallback(opened.error.message)
+    return ok(new Database(file, module, openCopy(file, module, opened.error.message), onFallback))
   }
 
+  /** New path of the database file, if it was damaged and has been replaced by an empty one. */
   get damaged(): string | undefined {
-    return this.opened.damaged
+    return this.connection.damaged
+  }
+
+  /** Why the database is in memory; undefined while the file is used. */
+  get outage(): string | undefined {
+    return this.connection.outage
+  }
+
+  /** True if the database is in memory. Other processes do not see its changes or locks. */
+  get isTemporary(): boolean {
+    return this.connection.mode !== 'disk'
   }
 
   all(sql: string, ...values: readonly (number | string | null)[]): Row[] {
-    return this.#prepared(sql).all(...values) as Row[]
+    return this.#execute(sql, (statement) => statement.all(...values) as Row[])
   }
 
   get(sql: string, ...values: readonly (number | string | null)[]): Row | undefined {
-    return this.#prepared(sql).get(...values) as Row | undefined
+    return this.#execute(sql, (statement) => statement.get(...values) as Row | undefined)
   }
 
   /** Runs a statement, and returns the number of changed rows. */
   run(sql: string, ...values: readonly (number | string | null)[]): number {
-    return this.#write(() => Number(this.#prepared(sql).run(...values).changes))
+    return this.#execute(sql, (statement) => Number(statement.run(...values).changes))
   }
 
-  /** Does all changes or none. Other processes cannot write in between. A transaction within another one is a part of that. */
+  /**
+   * Makes all changes or none. Other processes cannot write in between. A nested transaction joins the outer one. After a
+   * fallback to memory, `work` runs again from the start.
+   */
   transaction<T>(work: () => T): T {
-    if (this.#isOpen) return work()
-    return this.#write(() => {
-      this.opened.sqlite.exec('begin immediate')
-      this.#isOpen = true
+    if (this.#isInTransaction) return work()
+    return this.#withFallback(() => {
+      this.#isInTransaction = true
       try {
-        const result = work()
-        this.opened.sqlite.exec('commit')
-        return result
-      } catch (error) {
-        try {
-          this.opened.sqlite.exec('rollback')
-        } catch {
-          // If the disk is full, SQLite has already rolled the transaction back.
-        }
-
-        throw error
+        return inTransaction(this.connection.sqlite, work)
       } finally {
-        this.#isOpen = false
+        this.#isInTransaction = false
       }
     })
   }
 
-  close(): void {
-    this.opened.sqlite.close()
+  /** Returns to the file if it works again, and writes the changes that were made in memory to it, including locks. */
+  reconnect(): void {
+    if (!this.isTemporary) return
+    const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
+    if (opened.isErr()) return
+    const {damaged, sqlite: disk} = opened.value
+    const baseline = damaged === undefined ? this.connection.baseline : undefined
+    try {
+      inTransaction(disk, () => {
+        writeBack(this.connection.sqlite, baseline ?? new Map(), disk)
+        // This write tests the disk even if nothing has changed.
+        disk.exec(`pragma user_version = ${MIGRATIONS.length}`)
+      })
+      disk.exec(`pragma busy_timeout = ${BUSY_MS.withFallback}`)
+    } catch {
+      return disk.close()
+    }
+
+    this.close()
+    this.connection = opened.value
   }
 
-  /** Writes to the database. If the disk cannot be written, the whole transaction is repeated in memory. */
-  #write<T>(work: () => T): T {
-    if (this.#isWriting || this.inMemory === undefined) return work()
-    this.#isWriting = true
+  close(): void {
+    this.#statements.clear()
+    this.connection.sqlite.close()
+  }
+
+  #execute<T>(sql: string, use: (statement: Statement) => T): T {
+    const attempt = (): T => {
+      const statement = this.#statements.get(sql) ?? this.connection.sqlite.prepare(sql)
+      this.#statements.set(sql, statement)
+      return use(statement)
+    }
+    return this.#isInTransaction ? callSqlite(attempt) : this.#withFallback(() => callSqlite(attempt))
+  }
+
+  #withFallback<T>(work: () => T): T {
     try {
       return work()
     } catch (error) {
-      if (!isUnwritable(error)) throw error
-      const opened = this.inMemory(error)
+      const {mode, outage = `cannot use ${this.file}: ${textOf(error)}`} = this.connection
+      if (!(error instanceof SqliteError) || this.onFallback === undefined || mode === 'empty') throw error
       this.close()
-      this.#statements.clear()
-      this.opened = opened
-      this.inMemory = undefined
-      this.isTemporary = true
-      return work()
-    } finally {
-      this.#isWriting = false
+      this.connection = mode === 'disk' ? openCopy(this.file, this.module, outage) : openEmpty(this.module, outage)
+      if (mode === 'disk') this.onFallback(outage)
+      return this.#withFallback(work)
     }
   }
-
-  #prepared(sql: string): Statement {
-    const known = this.#statements.get(sql) ?? this.opened.sqlite.prepare(sql)
-    this.#statements.set(sql, known)
-    return known
-  }
 }
 
-/**
- * Opens the database file of a folder, and creates it if necessary.
- * @throws if the folder cannot be written
- */
-function openIn(folder: string, module: SqliteModule): Result<Opened, Failure> {
-  const file = path.join(folder, FILE)
-  fs.mkdirSync(folder, {recursive: true, mode: 0o700})
-  const open = (): Sqlite => {
-    const sqlite = new module.DatabaseSync(file)
-    sqlite.exec('pragma busy_timeout = 10000; pragma journal_mode = wal; pragma synchronous = full')
-    return sqlite
-  }
-  const sound = soundOrUndefined(open)
-  const damaged = sound === undefined ? setAside(file) : undefined
-  const sqlite = sound ?? open()
-  return migrate(sqlite, file).map(() => ({sqlite, damaged}))
-}
-
-/** Opens a copy of the database in memory. No files are left behind. */
-function openCopy(folder: string, module: SqliteModule): Opened {
-  const copy = fs.mkdtempSync(path.join(fs.existsSync(MEMORY) ? MEMORY : os.tmpdir(), 'homelab-state-'))
+/** Parses the JSON in a column. Returns undefined for NULL and for text that is not JSON. */
+export function parseJson<T>(text: unknown): T | undefined {
   try {
-    // Throws if the folder exists but cannot be read, because its database would otherwise seem to be missing.
-    const names = fs.statSync(folder, {throwIfNoEntry: false}) === undefined ? [] : fs.readdirSync(folder)
-    for (const name of names.filter((one) => one === FILE || one === `${FILE}-wal`))
-      fs.copyFileSync(path.join(folder, name), path.join(copy, name))
-    const {sqlite} = openIn(copy, module)._unsafeUnwrap()
-    // In this mode, SQLite needs no further files, so the folder can be deleted.
-    sqlite.exec('pragma journal_mode = memory')
-    // Deletes waiting notifications. If this process sent them, the database on the disk would not know, and they would be sent
-    // again.
-    sqlite.exec('delete from outbox where sent_at is null')
-    return {sqlite}
-  } finally {
-    fs.rmSync(copy, {recursive: true})
+    return typeof text === 'string' ? ((JSON.parse(text) as T | null) ?? undefined) : undefined
+  } catch {
+    return undefined
   }
+}
+
+/** Parses a column that holds a JSON array. Any other value counts as an empty array. */
+export function parseList<T>(text: unknown): T[] {
+  const value = parseJson(text)
+  return Array.isArray(value) ? (value as T[]).filter((item) => item !== null) : []
 }
 
 const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 
-function soundOrUndefined(open: () => Sqlite): Sqlite | undefined {
+function callSqlite<T>(call: () => T): T {
+  try {
+    return call()
+  } catch (error) {
+    throw new SqliteError(textOf(error), {cause: error})
+  }
+}
+
+function inTransaction<T>(sqlite: Sqlite, work: () => T): T {
+  callSqlite(() => sqlite.exec('begin immediate'))
+  try {
+    const result = work()
+    callSqlite(() => sqlite.exec('commit'))
+    return result
+  } catch (error) {
+    try {
+      sqlite.exec('rollback')
+    } catch {
+      // If the disk is full, SQLite has already rolled the transaction back.
+    }
+
+    throw error
+  }
+}
+
+/** Opens, creates or upgrades the database file. A damaged file is renamed, and a newer version's file is left as it is. */
+function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<Connection, Failure> {
+  const connect = (): Sqlite => {
+    const sqlite = new module.DatabaseSync(file)
+    sqlite.exec(`pragma busy_timeout = ${busyMs}`)
+    return sqlite
+  }
   let sqlite: Sqlite | undefined
   try {
-    sqlite = open()
-    const row = sqlite.prepare('pragma quick_check(1)').get() as Row
-    if (Object.values(row)[0] === 'ok') return sqlite
-  } catch (error) {
-    // A full disk or missing permissions do not mean that the database is damaged.
-    if (!isDamage(error)) throw error
-  }
+    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
+    sqlite = connect()
+    const condition = conditionOf(sqlite)
+    if (condition !== 'intact') {
+      sqlite.close()
+      sqlite = undefined
+    }
 
-  sqlite?.close()
-  return undefined
+    if (condition === 'newer') {
+      return err(
+        failure('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update this program'}),
+      )
+    }
+
+    const damaged = condition === 'damaged' ? setAside(file) : undefined
+    sqlite ??= connect()
+    sqlite.exec('pragma journal_mode = wal; pragma synchronous = full')
+    saveBeforeUpgrade(sqlite, file)
+    migrate(sqlite)
+    return ok({mode: 'disk', sqlite, damaged})
+  } catch (error) {
+    sqlite?.close()
+    return err(
+      failure('unexpected', `cannot open ${file}: ${textOf(error)}`, {
+        hint: `Check the permissions and the free space of ${path.dirname(file)}`,
+      }),
+    )
+  }
+}
+
+function openEmpty(module: SqliteModule, outage: string): Connection {
+  const sqlite = new module.DatabaseSync(':memory:')
+  // Rows may refer to others that could not be read.
+  sqlite.exec('pragma foreign_keys = off; pragma temp_store = memory')
+  migrate(sqlite)
+  return {mode: 'empty', sqlite, outage}
+}
+
+function openCopy(file: string, module: SqliteModule, outage: string): Connection {
+  const {sqlite} = openEmpty(module, outage)
+  salvage(sqlite, file, module, migrate)
+  // The file would not record that these notifications were sent, so they would be sent twice.
+  sqlite.exec('delete from outbox where sent_at is null')
+  return {mode: 'copy', sqlite, outage, baseline: contentsOf(sqlite)}
+}
+
+function pragma(sqlite: Sqlite, name: string): unknown {
+  return Object.values(sqlite.prepare(`pragma ${name}`).get() as Row)[0]
+}
+
+const versionOf = (sqlite: Sqlite): number => Number(pragma(sqlite, 'user_version'))
+
+function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
+  try {
+    if (versionOf(sqlite) > MIGRATIONS.length) return 'newer'
+    return pragma(sqlite, 'quick_check(1)') === 'ok' ? 'intact' : 'damaged'
+  } catch (error) {
+    // Only SQLITE_CORRUPT and SQLITE_NOTADB mean damage. A full disk or missing permissions do not.
+    if (/malformed|not a database/.test(textOf(error))) return 'damaged'
+    throw error
+  }
 }
 
 function setAside(file: string): string {
@@ -314,33 +370,26 @@ function setAside(file: string): string {
   return aside
 }
 
-function migrate(sqlite: Sqlite, file: string): Result<void, Failure> {
-  const version = (): number => Number(Object.values(sqlite.prepare('pragma user_version').get() as Row)[0])
-  const before = version()
-  if (before > MIGRATIONS.length) {
-    sqlite.close()
-    return err(
-      failure('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update this program'}),
-    )
+/** Keeps a copy of an older version's database next to it, for a downgrade. */
+function saveBeforeUpgrade(sqlite: Sqlite, file: string): void {
+  const version = versionOf(sqlite)
+  if (version === 0 || version >= MIGRATIONS.length) return
+  const copy = `${file}.v${version}-${Math.floor(Date.now() / HOUR_MS)}`
+  // A unique name is used, because SQLite refuses to write to a file that another process is writing, or that was left over.
+  const unfinished = `${copy}-${randomUUID()}`
+  try {
+    sqlite.exec(`vacuum into '${unfinished.replaceAll("'", "''")}'`)
+    fs.renameSync(unfinished, copy)
+  } finally {
+    fs.rmSync(unfinished, {force: true})
   }
+}
 
-  if (before === MIGRATIONS.length) return ok(undefined)
-  if (before > 0) {
-    const copy = `${file}.v${before}-${Math.floor(Date.now() / HOUR_MS)}`
-    // A unique name is used, because SQLite refuses to write to a file that another process is writing, or that was left over.
-    const unfinished = `${copy}-${randomUUID()}`
-    try {
-      sqlite.exec(`vacuum into '${unfinished.replaceAll("'", "''")}'`)
-      fs.renameSync(unfinished, copy)
-    } finally {
-      fs.rmSync(unfinished, {force: true})
-    }
-  }
-
-  sqlite.exec('begin immediate')
-  // The version is read again, because another process may have migrated the database in the meantime.
-  for (let at = version(); at < MIGRATIONS.length; at++)
-    sqlite.exec(`${MIGRATIONS[at] ?? ''}; pragma user_version = ${at + 1}`)
-  sqlite.exec('commit')
-  return ok(undefined)
+function migrate(sqlite: Sqlite): void {
+  if (versionOf(sqlite) >= MIGRATIONS.length) return
+  inTransaction(sqlite, () => {
+    // The version is read again, because another process may have migrated the database in the meantime.
+    for (let at = versionOf(sqlite); at < MIGRATIONS.length; at++)
+      sqlite.exec(`${MIGRATIONS[at] ?? ''}; pragma user_version = ${at + 1}`)
+  })
 }

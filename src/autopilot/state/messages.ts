@@ -6,7 +6,7 @@ import {
   type Topic,
 } from '../settings/notification.js'
 import {defined} from '../../domain/defined.js'
-import type {Database, Row} from './database.js'
+import {parseList, type Database, type Row} from './database.js'
 import {holder, isAlive} from './holder.js'
 
 export interface StoredNotification extends Notification {
@@ -28,6 +28,8 @@ export interface Turn {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
+  /** Replaces the title of the event. */
+  readonly title?: string
   /** When it began, if that is earlier than when it was certain. */
   readonly since?: number
   /** What it has prevented, for all messages about the problem. */
@@ -117,13 +119,13 @@ export class Messages {
 
   /** @param about key of the subject, and its last turn that the notification knows of */
   add(
-    {cause, createdAt, event, id, phase, service, text}: Notification,
+    {cause, createdAt, event, id, phase, service, text, title}: Notification,
     channel: string,
     {seen, subject}: {readonly subject?: string; readonly seen?: number} = {},
   ): void {
     this.database.run(
-      `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen)
-       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+      `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen, title)
+       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
       ...[
         id,
         channel,
@@ -136,6 +138,7 @@ export class Messages {
         cause ?? null,
         subject ?? null,
         seen ?? null,
+        title ?? null,
       ],
     )
   }
@@ -224,7 +227,7 @@ export class Messages {
 }
 
 function subjectOf({file, key, name, turns}: Row): Subject {
-  return {key: String(key), file: String(file), name: String(name), turns: JSON.parse(String(turns)) as Turn[]}
+  return {key: String(key), file: String(file), name: String(name), turns: parseList<Turn>(turns)}
 }
 
 function notificationOf(row: Row): StoredNotification {
@@ -233,7 +236,12 @@ function notificationOf(row: Row): StoredNotification {
     ...{id: String(row['id']), channel: String(row['channel']), event: row['event'] as NotificationEvent},
     ...{service: String(row['service']), text: String(row['text'])},
     ...{createdAt: Number(row['created_at']), notBefore: Number(row['not_before'])},
-    ...defined({message: textIn('message'), phase: textIn('phase') as Phase | undefined, cause: textIn('cause')}),
+    ...defined({
+      message: textIn('message'),
+      phase: textIn('phase') as Phase | undefined,
+      cause: textIn('cause'),
+      title: textIn('title'),
+    }),
     isHeld: row['holder'] !== null,
     ...(row['is_doubtful'] === 1 && {isDoubtful: true}),
     ...(row['sent_at'] !== null && {sentAt: Number(row['sent_at'])}),

@@ -1,4 +1,21 @@
-import {Database, type SqliteModule} from './database.js'
+export interface Statement {
+  all(...values: readonly unknown[]): unknown[]
+  get(...values: readonly unknown[]): unknown
+  run(...values: readonly unknown[]): {readonly changes: bigint | number}
+}
+
+/** The part of `node:sqlite` that is used. Older versions of Node need a package with the same functions. */
+export interface SqliteModule {
+  readonly DatabaseSync: new (file: string) => Sqlite
+}
+
+export interface Sqlite {
+  exec(sql: string): void
+  prepare(sql: string): Statement
+  close(): void
+}
+
+export type Row = Readonly<Record<string, number | string | null>>
 
 /** Loads SQLite from Node or from a package; undefined if neither has it. The warning of Node that its module is experimental is suppressed. */
 export async function loadSqlite(): Promise<SqliteModule | undefined> {
@@ -17,10 +34,4 @@ export async function loadSqlite(): Promise<SqliteModule | undefined> {
   } finally {
     process.emitWarning = emitWarning
   }
-}
-
-/** True if the state can be stored in a folder. */
-export async function canWrite(folder: string): Promise<boolean> {
-  const opened = Database.open(folder, await loadSqlite())
-  return opened.map((database) => database.close()).isOk()
 }

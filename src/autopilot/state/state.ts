@@ -1,14 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {AvailableUpdate} from '../settings/update.js'
 import type {KnownGuest} from '../settings/known-guest.js'
-import {lossesOf} from '../settings/parts.js'
-import type {BackupPart, Outcome, ServiceBackup} from '../settings/run.js'
-import type {ServiceSettings} from '../settings/settings.js'
+import type {Outcome} from '../settings/run.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
-import {addressOf} from '../programs/program.js'
-import type {Database, Row} from './database.js'
+import {parseJson, parseList, type Database, type Row} from './database.js'
 import {holder, isAlive} from './holder.js'
 import {Messages} from './messages.js'
 
@@ -33,7 +30,7 @@ export interface StepPhase {
   readonly text: string
 }
 
-export const RUN_KINDS = [
+const RUN_KINDS = [
   'backup',
   'copy',
   'drill',
@@ -67,49 +64,6 @@ export interface ServiceStep extends Step {
   readonly kind: RunKind
 }
 
-/**
- * `damaged`: the backup was good before. `unverified`: something is missing that earlier backups contain. `unknown`: it has no
- * signature of this computer, so it may have been changed.
- */
-export type BackupState = 'damaged' | 'unknown' | 'unverified' | 'verified'
-
-export interface KnownBackup extends ServiceBackup {
-  readonly state: BackupState
-  readonly checkedAt: number
-}
-
-/** The trace of a backup that was verified, and that somebody has written to since. */
-export const CHANGED = ''
-
-/** What has become of a known backup. */
-type Change = Pick<KnownBackup, 'checksum' | 'problem' | 'state' | 'trace'>
-
-function changeOf(before: KnownBackup, backup: ServiceBackup): Change | undefined {
-  const {checksum, id, isDamaged, problem, sizeBytes, trace, trust} = backup
-  if (before.state === 'unverified') return undefined
-  // From before there were signatures. It is signed once it was read with the checksum that is recorded now.
-  if (trust === 'unsigned' && before.checksum === undefined && before.state === 'verified')
-    return {state: 'unknown', ...defined({checksum, trace})}
-  if (before.state === 'unknown')
-    return trust === 'signed' ? {state: 'verified', ...defined({checksum, trace})} : undefined
-  if (isDamaged !== undefined && isDamaged !== (before.state === 'damaged'))
-    return {state: isDamaged ? 'damaged' : 'verified', ...defined({problem, trace})}
-  const isSame = sizeBytes === before.sizeBytes
-  if (before.state === 'damaged' || (isSame && trace === before.trace)) return undefined
-  return isSame && before.trace === undefined
-    ? {state: 'verified', trace}
-    : {state: 'unverified', trace: CHANGED, problem: `${id} has changed since it was verified`}
-}
-
-/** Returns why a backup that is not recorded does not count. Most backups say themselves whether they do. */
-export function lossIn(backup: ServiceBackup, existing: readonly ServiceBackup[]): string | undefined {
-  if (backup.counts === true) return undefined
-  const earlier = existing.filter(({counts, time}) => time < backup.time && counts !== false)
-  // The first backup cannot be compared with earlier ones.
-  const [loss] = earlier.length === 0 ? [] : lossesOf(backup, earlier)
-  return loss ?? (backup.counts === false ? `much was missing in ${backup.id} when it was made` : undefined)
-}
-
 /** The recorded state of the autopilot. Steps are recorded before they start, and results together with their notifications. */
 export class AutopilotState {
   readonly messages: Messages
@@ -122,9 +76,24 @@ export class AutopilotState {
     this.messages = new Messages(database, now, processId)
   }
 
+  /** Identifies this process for `isAlive`. */
+  get holder(): string {
+    return holder(this.processId)
+  }
+
   /** True if the state is in memory, and lost when this process ends. */
   get isTemporary(): boolean {
     return this.database.isTemporary
+  }
+
+  /** Why the state is in memory; undefined while the database file is used. */
+  get outage(): string | undefined {
+    return this.database.outage
+  }
+
+  /** Returns to the database file if it works again, with everything that was recorded in memory. */
+  reconnect(): void {
+    this.database.reconnect()
   }
 
   transaction<T>(work: () => T): T {
@@ -168,23 +137,10 @@ export class AutopilotState {
   }
 
   /**
-   * True if a backup of files belongs to a service with the same name on another host, or was not signed by this computer. Those
-   * from before there were signatures are recognised by what was recorded of them.
+   * True if a run is recorded here, or is older than this database and so may be from a lost one. Other runs belong to another
+   * installation that uses the same storage.
    */
-  isForeign({host}: Pick<ServiceSettings, 'host'>, backup: ServiceBackup): boolean {
-    if (backup.host !== undefined && backup.host !== addressOf(host)) return true
-    const {checksum = null, id, run, service, time, trust} = backup
-    if (trust !== 'unsigned') return false
-    const sql = `select 1 as found from backups
-      where service = ? and id = ? and run = ? and time = ? and coalesce(checksum, ?) is ?`
-    return this.database.get(sql, service, id, run, time, checksum, checksum) === undefined
-  }
-
-  /**
-   * True if a backup was made with this state, or with an earlier one that was lost. Others may belong to a guest of another
-   * cluster that uses the same storage.
-   */
-  isOurs({run}: ServiceBackup): boolean {
+  isOwnRun(run: string): boolean {
     const sql =
       'select exists (select 1 from runs where id = ?) or coalesce((select min(id) from runs) >= ?, 1) as found'
     return this.database.get(sql, run, run)?.['found'] === 1
@@ -216,6 +172,16 @@ export class AutopilotState {
     return row && serviceStepOf(row)
   }
 
+  /** Returns the last step of a service that was not merely missed because something was offline or busy. */
+  lastAttempt(service: string, kind: RunKind): ServiceStep | undefined {
+    const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
+      where kind = ? and runs.started_at <= ? and (state <> 'done' or steps.started_at is not null)
+        and outcome is not 'missed' and not coalesce(iif(json_valid(result), result ->> 'wasMissed', 0), 0)
+      order by id desc limit 1`
+    const row = this.database.get(sql, service, kind, this.now() + CLOCK_TOLERANCE_MS)
+    return row && serviceStepOf(row)
+  }
+
   /**
    * Gives up what earlier runs of a kind have missed, and returns these steps.
    * @param by the run that does it instead
@@ -225,7 +191,7 @@ export class AutopilotState {
       where outcome = 'missed' and state = 'done' and kind = ? and runs.ended_at is null and service in (select value from json_each(?))`
     return this.database.all(sql, kind, JSON.stringify(services)).map((row) => {
       const [run, step] = [String(row['run']), stepOf(row)]
-      this.closeStep(run, step, {message: `replaced by run ${by}`})
+      this.closeStep(run, step, {message: `replaced by run ${by}`, wasMissed: true})
       return step
     })
   }
@@ -319,7 +285,7 @@ export class AutopilotState {
     const rows = this.database.all(
       `select locks.service, holder from locks join runs on locks.run = id
         left join steps on steps.run = id and steps.service = locks.service
-        where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and json_extract(result, '$.inPlace'))`,
+        where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')`,
     )
     return new Set(rows.filter((row) => isAlive(String(row['holder']))).map((row) => String(row['service'])))
   }
@@ -330,7 +296,7 @@ export class AutopilotState {
 
   /** Records what a step is doing now, for people. */
   addPhase(run: string, service: string, text: string): void {
-    const sql = `update steps set phases = json_insert(coalesce(phases, '[]'), '$[#]', json_object('time', ?, 'text', ?))
+    const sql = `update steps set phases = json_insert(iif(json_valid(phases), phases, '[]'), '$[#]', json_object('time', ?, 'text', ?))
       where run = ? and service = ?`
     this.database.run(sql, this.now(), text, run, service)
   }
@@ -352,120 +318,6 @@ export class AutopilotState {
     this.unlock(run, service)
   }
 
-  /** Returns the known backups of a service, newest first. */
-  backups(service: string): KnownBackup[] {
-    return this.database
-      .all('select * from backups where service = ? order by time desc', service)
-      .map((row) => backupOf(row))
-  }
-
-  /** Returns the newest backup. One with a date in the future is returned only if there is no other, because a clock was wrong. */
-  newestBackup(service: string, state: BackupState | undefined = undefined): KnownBackup | undefined {
-    const sql = `select * from backups where service = ? and state = coalesce(?, state)
-      order by time <= ? desc, time desc limit 1`
-    const row = this.database.get(sql, service, state ?? null, this.now() + CLOCK_TOLERANCE_MS)
-    return row && backupOf(row)
-  }
-
-  /**
-   * Records what was found when a backup was read again. One that did not count stays so: as a verified one it would be restored,
-   * and as a damaged one it would be what the next backup is compared with.
-   * @param problem why it is damaged
-   */
-  putRead(backup: ServiceBackup, problem: string | undefined): void {
-    const known = this.backups(backup.service).find(({id}) => id === backup.id)
-    const read = {...backup, trace: backup.trace === CHANGED ? undefined : backup.trace}
-    if (known?.state === 'unverified' && known.trace !== CHANGED) this.putBackup(read, 'unverified', known.problem)
-    else this.putBackup(read, problem === undefined ? 'verified' : 'damaged', problem)
-  }
-
-  putBackup(backup: ServiceBackup, state: BackupState, problem: string | undefined = undefined): void {
-    const {checksum = null, id, parts, run, service, sizeBytes, time, trace = null} = backup
-    this.database.run(
-      'insert or replace into backups values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)',
-      ...[service, id, run, time, sizeBytes, state, this.now(), parts === undefined ? null : JSON.stringify(parts)],
-      ...[trace, problem ?? null, checksum],
-    )
-  }
-
-  /**
-   * Replaces the known backups of a service by those that exist. This also restores the list after the database was lost.
-   * @param place the folder or repository, for backups of files
-   * @returns what is wrong with known backups since the last time
-   */
-  syncBackups(service: string, existing: readonly ServiceBackup[], place: string | undefined): readonly Change[] {
-    return this.transaction(() => {
-      const bad: Change[] = []
-      if (place !== undefined) {
-        this.database.run('delete from places where service = ? and place = ?', service, place)
-        const newest = Math.max(...existing.map(({time}) => time))
-        if (existing.length > 0) this.database.run('insert into places values (?, ?, ?)', service, place, newest)
-      }
-
-      const known = new Map(this.backups(service).map((backup) => [backup.id, backup]))
-      for (const backup of existing) {
-        const before = known.get(backup.id)
-        known.delete(backup.id)
-        const change = before === undefined ? undefined : changeOf(before, backup)
-        if (change !== undefined) this.#change(backup, change)
-        if (change?.state === 'damaged' || change?.state === 'unverified') bad.push(change)
-        if (before !== undefined) continue
-        const loss = lossIn(backup, existing)
-        const state = loss !== undefined ? 'unverified' : backup.isDamaged === true ? 'damaged' : 'verified'
-        this.putBackup(backup, state, backup.problem ?? loss)
-      }
-
-      for (const id of known.keys()) this.database.run('delete from backups where service = ? and id = ?', service, id)
-      return bad
-    })
-  }
-
-  #change({id, service}: ServiceBackup, {checksum, problem, state, trace}: Change): void {
-    this.database.run(
-      'update backups set state = ?, trace = ?, problem = ?, checksum = coalesce(?, checksum) where service = ? and id = ?',
-      ...[state, trace ?? null, problem ?? null, checksum ?? null, service, id],
-    )
-  }
-
-  /** Forgets the backups of a service that do not exist any more. */
-  keepBackups(service: string, existing: readonly ServiceBackup[]): void {
-    const ids = JSON.stringify(existing.map(({id}) => id))
-    this.database.run(
-      'delete from backups where service = ? and id not in (select value from json_each(?))',
-      ...[service, ids],
-    )
-  }
-
-  /**
-   * Records that the place of a service's backups was read.
-   * @param problem why it could not be read
-   */
-  putLook(service: string, problem: string | undefined): void {
-    this.database.run('insert or replace into looks values (?, ?, ?)', service, this.now(), problem ?? null)
-  }
-
-  /** Returns for each service when the place of its backups was last read. */
-  looks(): Map<string, {readonly at: number; readonly problem?: string}> {
-    return new Map(
-      this.database
-        .all('select * from looks')
-        .map((row) => [
-          String(row['service']),
-          {at: Number(row['at']), ...defined({problem: (row['problem'] ?? undefined) as string | undefined})},
-        ]),
-    )
-  }
-
-  /**
-   * Returns the places where files of a service were backed up, with the time of the newest backup. The place that was read last
-   * comes first.
-   */
-  places(service: string): {readonly place: string; readonly newest: number}[] {
-    return this.database
-      .all('select place, newest from places where service = ? order by rowid desc', service)
-      .map((row) => ({place: String(row['place']), newest: Number(row['newest'])}))
-  }
-
   /** Records the available updates of a service. Returns true if any of them is new. */
   putUpdates(service: string, found: readonly AvailableUpdate[]): boolean {
     const known = new Set(
@@ -480,14 +332,14 @@ export class AutopilotState {
   /** Returns the updates that the last check found, by service. */
   updates(): Map<string, readonly AvailableUpdate[]> {
     const rows = this.database.all('select service, found from updates')
-    return new Map(rows.map((row) => [String(row['service']), JSON.parse(String(row['found'])) as AvailableUpdate[]]))
+    return new Map(rows.map((row) => [String(row['service']), parseList<AvailableUpdate>(row['found'])]))
   }
 
   /** Returns the guests that are services because of `guests: all` in an autopilot file. */
   guests(file: string): KnownGuest[] {
     return this.database
       .all('select guest from guests where file = ? order by rowid', file)
-      .map((row) => JSON.parse(String(row['guest'])) as KnownGuest)
+      .flatMap((row) => parseJson<KnownGuest>(row['guest']) ?? [])
   }
 
   setGuests(file: string, guests: readonly KnownGuest[]): void {
@@ -501,7 +353,7 @@ export class AutopilotState {
   /** Returns the VMIDs that were templates at the last refresh for a config file. */
   templates(file: string): number[] {
     const row = this.database.get('select vmids from templates where file = ?', file)
-    return JSON.parse(String(row?.['vmids'] ?? '[]')) as number[]
+    return parseList<number>(row?.['vmids'])
   }
 
   setTemplates(file: string, vmids: readonly number[]): void {
@@ -575,19 +427,6 @@ export class AutopilotState {
   }
 }
 
-function backupOf(row: Row): KnownBackup {
-  return {
-    ...{id: String(row['id']), service: String(row['service']), run: String(row['run']), time: Number(row['time'])},
-    ...{sizeBytes: Number(row['size_bytes']), state: row['state'] as BackupState, checkedAt: Number(row['checked_at'])},
-    ...(typeof row['parts'] === 'string' && {parts: JSON.parse(row['parts']) as BackupPart[]}),
-    ...defined({
-      trace: (row['trace'] ?? undefined) as string | undefined,
-      problem: (row['problem'] ?? undefined) as string | undefined,
-      checksum: (row['checksum'] ?? undefined) as string | undefined,
-    }),
-  }
-}
-
 function serviceStepOf(row: Row): ServiceStep {
   return {...stepOf(row), run: String(row['run']), kind: row['kind'] as RunKind}
 }
@@ -599,13 +438,10 @@ function stepOf(row: Row): Step {
     ...defined({
       outcome: (row['outcome'] ?? undefined) as Outcome | undefined,
       upid: (row['upid'] ?? undefined) as string | undefined,
-      phases: typeof row['phases'] === 'string' ? (JSON.parse(row['phases']) as readonly StepPhase[]) : undefined,
+      phases: row['phases'] === null ? undefined : parseList<StepPhase>(row['phases']),
       startedAt: numberIn(row['started_at']),
       endedAt: numberIn(row['ended_at']),
-      result:
-        (row['result'] ?? undefined) === undefined
-          ? undefined
-          : (JSON.parse(String(row['result'])) as Record<string, unknown>),
+      result: parseJson<Record<string, unknown>>(row['result']),
     }),
   }
 }

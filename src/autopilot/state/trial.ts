@@ -1,7 +1,8 @@
 import type {Database} from './database.js'
 
 const IN_NAMES = 'in (select value from json_each(?))'
-const EXISTS = "not json_extract(guest, '$.isGone')"
+const EXISTS = "iif(json_valid(guest), not json_extract(guest, '$.isGone'), 1)"
+const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.run'"
 
 interface ConfigFile {
   readonly file: string
@@ -34,17 +35,20 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   const column = (sql: string, ...values: readonly (number | string)[]): string[] =>
     database.all(sql, ...values).map((row) => String(row['value']))
   const runs = JSON.stringify(column('select id as value from runs where file = ? and started_at >= ?', file, since))
-  const real = new Set([...onHosts, ...column('select service as value from places')])
+  const withFiles = "select service as value from replicas where destination = '' and address not glob 'storage *'"
+  const real = new Set([...onHosts, ...column(withFiles)])
   const simulated = [
     ...column(`select service as value from guests where file = ? and ${EXISTS}`, file),
     ...column(`select service as value from steps where run ${IN_NAMES}`, runs),
   ].filter((name) => !real.has(name.replace(/@.*/, '')))
   const names = JSON.stringify(simulated)
 
-  for (const table of ['steps', 'backups'])
-    database.run(`delete from ${table} where run ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
+  database.run(`delete from steps where run ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
+  database.run(`delete from replicas where ${RUN_OF_REPLICA} ${IN_NAMES} and service ${IN_NAMES}`, runs, names)
+  for (const table of ['scans', 'findings', 'histories'])
+    database.run(`delete from ${table} where file = ? and service ${IN_NAMES}`, file, names)
   database.run(`delete from runs where id ${IN_NAMES} and id not in (select run from steps)`, runs)
-  for (const table of ['looks', 'updates']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
+  database.run(`delete from updates where service ${IN_NAMES}`, names)
   database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)
   database.run(`delete from subjects where name ${IN_NAMES} and file = ?`, names, file)
   database.run(`delete from outbox where service ${IN_NAMES} and created_at >= ? and sent_at is null`, names, since)

@@ -43,7 +43,7 @@ export default class AutopilotDrill extends AutopilotCommand {
     if (manual !== undefined && !this.prompt.possible) await this.unwrap(this.prompt.confirm(manual, '--skip-manual'))
     const autopilot = await this.open()
     const restored = services.filter(({name}) => steps.includes(name))
-    for (const guest of await this.unwrap(autopilot.part(RestoreTests).sweepFor(restored))) this.note(sweptText(guest))
+    for (const guest of await this.unwrap(autopilot.part(RestoreTests).sweep(restored))) this.note(sweptText(guest))
     const run = autopilot.part(Drills).planFor(drill)
     return this.report(
       autopilot,

@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {kitMarkdown, PRIVATE, protectOutput, recoveryKit} from '../../autopilot/cli/recovery-kit.js'
-import {rememberKit} from '../../autopilot/copies/passwords.js'
+import {rememberKit} from '../../autopilot/recovery/passwords.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags} from '../../cli/flags.js'
 

@@ -22,9 +22,9 @@ export default class AutopilotRestoreTest extends AutopilotCommand {
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)
     const services = argv.length === 0 ? tests.choose() : await this.services(argv as string[])
-    if (flags['dry-run']) return this.preview(services, (service) => tests.preview(service), testPreviewText)
+    if (flags['dry-run']) return this.preview(services, async (service) => tests.preview(service), testPreviewText)
 
-    for (const guest of await this.unwrap(tests.sweepFor(services))) this.note(sweptText(guest))
+    for (const guest of await this.unwrap(tests.sweep(services))) this.note(sweptText(guest))
     return this.report(autopilot, services.length, RESTORE_TESTS, (onDone, onPhase) =>
       tests.start(services, {
         ...{parallel: 1, signal: this.signal, onDone, onPhase},

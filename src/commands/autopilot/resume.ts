@@ -3,7 +3,7 @@ import {Args} from '@oclif/core'
 
 import {resultsOf} from '../../cli/output/results.js'
 import {runHistory} from '../../autopilot/runs/history.js'
-import {type BackupOptions, BackupRuns} from '../../autopilot/backup/runs.js'
+import {type BackupOptions, BackupRuns} from '../../autopilot/jobs/backup.js'
 import type {RunResult} from '../../autopilot/runs/service-runs.js'
 import type {Failure} from '../../domain/failure.js'
 import type {RunKind} from '../../autopilot/state/state.js'
@@ -20,8 +20,8 @@ import {
   UPDATES,
   UPGRADES,
 } from '../../autopilot/cli/run-words.js'
-import {RestoreRuns} from '../../autopilot/backup/restore-runs.js'
-import {CopyRuns} from '../../autopilot/copies/runs.js'
+import {RestoreRuns} from '../../autopilot/jobs/restore.js'
+import {CopyRuns} from '../../autopilot/jobs/replicate.js'
 import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
 import {StartRuns, StopRuns} from '../../autopilot/runs/power.js'
 import {RollbackRuns} from '../../autopilot/runs/rollbacks.js'

@@ -6,16 +6,12 @@ import {serveFlags, addressOf, dashboardAssets, namesOf, readToken, saveMemory} 
 import {defined} from '../../domain/defined.js'
 import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
-import type {Autopilot} from '../../autopilot/autopilot.js'
 import type {KnownGuest} from '../../autopilot/settings/known-guest.js'
 import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
 import type {AutopilotSettings} from '../../autopilot/settings/settings.js'
-import {canWrite} from '../../autopilot/state/sqlite.js'
-import {Outbox} from '../../autopilot/channels/outbox.js'
 
 /** Time for running work to record its state when the daemon is stopped. */
 const LAST_MS = 700
-const RETRY_MS = 30_000
 
 export default class AutopilotServe extends AutopilotCommand {
   static override summary = 'Run the autopilot daemon and serve the dashboard.'
@@ -34,12 +30,13 @@ export default class AutopilotServe extends AutopilotCommand {
   static override flags = serveFlags
 
   protected override readonly needsGuests = 'later'
+  protected override readonly unrecorded = 'backups and checks continue, but updates wait and old backups are kept'
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotServe)
     saveMemory()
     const {host, port} = addressOf(flags.listen)
-    const autopilot = await this.whenWritable()
+    const autopilot = await this.open('create')
     const reader = {
       load: (guests?: readonly KnownGuest[]) => this.load({...(guests && {guests}), onUnapproved() {}}),
       // The state stays where it is until the next start.
@@ -56,7 +53,7 @@ export default class AutopilotServe extends AutopilotCommand {
       () => watch.next(),
     )
     const tokenFile = path.join(await this.stateFolder(), 'dashboard-token')
-    const token = readToken(tokenFile, this.environment)
+    const token = readToken(tokenFile, this.environment, (problem) => void this.warning(problem))
     const {startDashboard} = await import('../../autopilot/dashboard/server.js')
     const server = await this.unwrap(
       startDashboard(
@@ -96,22 +93,6 @@ export default class AutopilotServe extends AutopilotCommand {
     await this.interruption.lastWork()
     if (!ended.signal.aborted) this.runtime.exit(0)
     return this.present({url: urls[0]?.href}, {text: ''})
-  }
-
-  /** Waits until the state can be written. After a restart on a full disk, no other process would report the problem. */
-  private async whenWritable(): Promise<Autopilot> {
-    this.unrecorded = 'nothing is backed up, updated or checked until it is possible again'
-    const autopilot = await this.open('create')
-    this.unrecorded = undefined
-    if (autopilot.state.isTemporary) await this.deliver(autopilot)
-    while (autopilot.state.isTemporary && !this.signal.aborted) {
-      if (await canWrite(await this.stateFolder())) break
-      await this.runtime.sleep(RETRY_MS, this.signal)
-      // The warning is sent again if the network was not available before.
-      await autopilot.part(Outbox).deliver()
-    }
-
-    return autopilot.state.isTemporary ? this.reopen('create') : autopilot
   }
 
   /** Prints the addresses of the dashboard. The token is for a terminal only: other output is kept, e.g. by Docker or the journal. */

@@ -1,24 +1,26 @@
 import {Args} from '@oclif/core'
 
-import {BackupCheck} from '../../autopilot/backup/check.js'
-import {MOST_CHANGED_BYTES} from '../../autopilot/backup/restic/store.js'
-import {kitReminders} from '../../autopilot/copies/passwords.js'
-import {CopyRuns} from '../../autopilot/copies/runs.js'
-import {Survival, type Survivor} from '../../autopilot/copies/survival.js'
+import type {Survivor} from '../../autopilot/catalog/survival.js'
+import {openFindingLines} from '../../autopilot/cli/findings.js'
+import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
+import {kitReminders} from '../../autopilot/recovery/passwords.js'
+import {CopyRuns} from '../../autopilot/jobs/replicate.js'
+import {Survival} from '../../autopilot/recovery/survival.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
-import {copyTargets} from '../../autopilot/settings/copy.js'
+import {copyTargets, primaryTarget} from '../../autopilot/settings/target.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {daemonText} from '../../autopilot/cli/install.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/backup/status.js'
-import type {BackupPart} from '../../autopilot/settings/run.js'
+import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
+import type {Component} from '../../autopilot/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
   static override summary = 'Show the health and latest backup of each service.'
   static override description = [
     'Checks each backup at the destination where it is stored. A backup that cannot be checked is shown as unknown and counts as a problem. Exits with code 10 if any service has a problem.',
+    'Open findings are listed below the table, each with its next step. To close one, use `homelab autopilot ack`.',
     'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine.',
   ].join('\n\n')
   static override examples = [
@@ -40,18 +42,15 @@ export default class AutopilotStatus extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotStatus)
     const autopilot = await this.open()
-    const {health, settings, state, timing} = autopilot
+    const {catalog, health, settings, state, timing} = autopilot
     const asked = args.service === undefined ? settings.services : await this.named(settings.services, [args.service])
-    this.progress.start('look at the backups')
-    // After a loss, the backups of what is not backed up any more count as well.
-    const services = asked.map((one) =>
-      flags.lost !== undefined && (one.isGone || state.newestBackup(one.name)) ? {...one, backup: true} : one,
-    )
-    const copies = copyTargets({...settings, services})
-    await Promise.all([
-      autopilot.part(BackupCheck).look(services),
-      autopilot.part(CopyRuns).look(copies, MOST_CHANGED_BYTES),
-    ])
+    this.progress.start('check the backups')
+    // After a loss, the backups of services that are no longer backed up count as well.
+    const services = asked.filter(({backup, name}) => backup || (flags.lost !== undefined && catalog.hasReplicas(name)))
+    const copies = copyTargets(settings, services)
+    const stored = asked.filter((service) => service.isGone || services.includes(service))
+    const primaries = stored.map((service) => primaryTarget(settings, service))
+    await refreshTargets(autopilot, [...primaries, ...copies], INTERACTIVE_BYTES)
     this.progress.stop()
     if (flags.lost !== undefined)
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
@@ -63,11 +62,11 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (this.format === 'table') this.note(daemonText(processId, this.fileWords))
     const daemon = processId === undefined ? 'stopped' : 'running'
     const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
-    const all = serviceStatus(settings, state, timing.now(), checked).map((row) => ({...row, daemon}))
+    const all = serviceStatus(autopilot, timing.now(), checked).map((row) => ({...row, daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     const isOne = args.service !== undefined
-    return this.present(isOne ? rows[0]! : rows, {
+    const shown = this.present(isOne ? rows[0]! : rows, {
       columns: [
         {key: 'name'},
         {key: 'guest', default: rows.some(({guest}) => guest !== undefined)},
@@ -86,11 +85,14 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'restoreTestedAt', header: 'RESTORE TESTED', format: asTime, default: isOne},
         {key: 'restoreSeconds', header: 'RESTORE', format: asUptime, align: 'right', default: false},
         {
-          ...{key: 'leftOut', header: 'NOT BACKED UP', default: rows.some(({leftOut}) => leftOut !== undefined)},
-          format: (parts) => (parts as readonly BackupPart[]).map(({name}) => name).join(', '),
+          key: 'leftOut',
+          header: 'NOT BACKED UP',
+          default: rows.some(({leftOut}) => leftOut !== undefined),
+          format: (components) => (components as readonly Component[]).map(({name}) => name).join(', '),
         },
         {
-          ...{key: 'copies', default: rows.some(({copies}) => copies !== undefined)},
+          key: 'copies',
+          default: rows.some(({copies}) => copies !== undefined),
           format: (copies) =>
             (copies as readonly CopyStatus[]).map(({place, state}) => `${place}: ${state}`).join(', '),
         },
@@ -98,6 +100,10 @@ export default class AutopilotStatus extends AutopilotCommand {
       ],
       empty: 'no services in the autopilot file',
     })
+    // The table is printed after this method returns, and the findings belong below it.
+    const findings = this.format === 'table' ? openFindingLines(rows) : []
+    if (findings.length > 0) this.onClose(() => this.note(findings.join('\n')))
+    return shown
   }
 
   private showLeft(rows: readonly Survivor[]): object {

@@ -1,9 +1,9 @@
 import {Flags} from '@oclif/core'
 
 import {checkPlugins} from '../../autopilot/file/plugins.js'
-import {CopyChoice} from '../../autopilot/copies/choice.js'
-import {Survival} from '../../autopilot/copies/survival.js'
-import {copyTargets} from '../../autopilot/settings/copy.js'
+import {listBackups} from '../../autopilot/jobs/backups.js'
+import {allCopyTargets, checkCopyable} from '../../autopilot/jobs/replicate.js'
+import {Survival} from '../../autopilot/recovery/survival.js'
 import {pluginsOf} from '../../autopilot/settings/settings.js'
 import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
@@ -12,9 +12,9 @@ import {counted} from '../../domain/text/lines.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {lackText} from '../../autopilot/estimate/room.js'
 import {StorageEstimates} from '../../autopilot/estimate/storage.js'
-import {isGuestService} from '../../autopilot/services/list.js'
+import {isInCluster} from '../../autopilot/settings/target.js'
 import {AllGuests} from '../../autopilot/hosts/all-guests.js'
-import {BackupRuns} from '../../autopilot/backup/runs.js'
+import {BackupRuns} from '../../autopilot/jobs/backup.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 
 export default class AutopilotValidate extends AutopilotCommand {
@@ -55,7 +55,7 @@ export default class AutopilotValidate extends AutopilotCommand {
       )
     }
 
-    const guests = services.filter((service) => service.backup && isGuestService(service))
+    const guests = services.filter((service) => service.backup && isInCluster(service))
     const {rooms} = await autopilot.part(StorageEstimates).all(guests, {signal: this.signal})
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
 
@@ -73,9 +73,12 @@ export default class AutopilotValidate extends AutopilotCommand {
       {parallel: 4},
     )
     const copies = await fanOut(
-      copyTargets(settings),
+      allCopyTargets(autopilot),
       ({name}) => name,
-      async (target) => (await autopilot.part(CopyChoice).list(target)).map((found) => ({copies: found.length})),
+      (target) =>
+        listBackups(autopilot, target)
+          .andThrough(() => checkCopyable(autopilot, target))
+          .map((found) => ({copies: found.length})),
       {parallel: 4, signal: this.signal},
     )
     const checked = [...places, ...copies, ...secrets]

@@ -3,7 +3,9 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 
-const UNIT_MS = dictionary<number>({ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000})
+export const DAY_MS = 86_400_000
+
+const UNIT_MS = dictionary<number>({ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS})
 const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/gy
 
 /**

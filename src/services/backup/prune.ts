@@ -1,8 +1,10 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
 import {madeAt} from '../../domain/backup/coverage.js'
+import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
+import {isSameGuest} from '../../domain/guest/identity.js'
 import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {
   decideRetention,
@@ -51,7 +53,7 @@ export interface PrunePreview {
   readonly removed: number
   /** Newest first. */
   readonly backups: readonly PruneDecision[]
-  /** Some are kept because they are of a former VM with this VMID, which the server does not tell apart. */
+  /** Some are kept because another guest, deleted or on another server, has backups with this VMID. The server ignores that. */
   readonly formerGuest?: true
 }
 
@@ -150,34 +152,64 @@ export class BackupPruneService extends Service {
     if (misdated !== undefined) return err(misdated)
     const checked = request.trustServer ? ok(undefined) : await this.compare(node, storage, entries, rules.value)
     if (checked.isErr()) return err(checked.error)
-    return ok(plansOf(entries, {keep, node, storage}, await this.keptOfFormer(node, entries, rules.value, guests)))
+    const spared = await this.spared(node, entries, rules.value, guests)
+    return spared.map((volumes) => plansOf(entries, {keep, node, storage}, volumes))
   }
 
-  /** Proxmox VE gives the VMID of a deleted VM to the next new one. The backups of both are counted apart, as those of other deleted guests. */
-  private async keptOfFormer(
+  /** Returns the volumes that the server would delete only because it counts all backups with one VMID as those of one guest. */
+  private async spared(
     node: string,
     entries: readonly PruneEntry[],
     keep: Retention,
     guests: readonly Guest[],
-  ): Promise<ReadonlySet<string>> {
-    const pruned = new Set(entries.flatMap(({mark, type, vmid}) => (mark === 'remove' && type === 'qemu' ? vmid : [])))
-    const made = new Map<number | undefined, number>()
-    for (const guest of guests.filter(({type, vmid}) => type === 'qemu' && pruned.has(vmid)))
-      made.set(
-        guest.vmid,
-        (await following(this.cluster, guest, (there) => this.guests.config(there))).map(madeAt).unwrapOr(0),
+  ): Promise<Result<ReadonlySet<string>, Failure>> {
+    const spared: PruneEntry[] = []
+    for (const guest of guests) {
+      const counted = entries.filter(
+        ({mark, type, vmid}) => (mark === 'keep' || mark === 'remove') && type === guest.type && vmid === guest.vmid,
       )
-    const former = entries.filter(
-      ({mark, time, type, vmid}) =>
-        (mark === 'keep' || mark === 'remove') && type === 'qemu' && time * 1000 < (made.get(vmid) ?? 0),
-    )
-    if (former.length === 0) return new Set()
-    const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
-    const items = former.map(({mark, time, vmid, volume}) => ({mark, time, volume, group: String(vmid)}))
-    return new Set(
-      decideRetention(items, keep, zone !== undefined && isTimeZone(zone) ? zone : 'UTC').flatMap(({item, mark}) =>
-        mark === 'keep' && item.mark === 'remove' ? [item.volume] : [],
-      ),
+      if (counted.every(({mark}) => mark === 'keep')) continue
+      const config = await following(this.cluster, guest, (located) => this.guests.config(located))
+      if (config.isErr()) continue
+      const foreign = await this.ofOtherServers(node, guest, config.value, counted)
+      if (foreign.isErr()) return err(foreign.error)
+      // Proxmox VE gives the VMID of a deleted VM to the next new one. The rules apply to each of them separately.
+      const items = counted
+        .filter((entry) => !foreign.value.includes(entry))
+        .map((entry) => ({entry, time: entry.time, group: entry.time * 1000 < madeAt(config.value) ? 'former' : 'own'}))
+      if (foreign.value.length === 0 && items.every(({group}) => group === 'own')) continue
+      const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
+      const decided = decideRetention(items, keep, zone !== undefined && isTimeZone(zone) ? zone : 'UTC')
+      spared.push(...foreign.value, ...decided.filter(({mark}) => mark === 'keep').map(({item}) => item.entry))
+    }
+
+    return ok(new Set(spared.filter(({mark}) => mark === 'remove').map(({volume}) => volume)))
+  }
+
+  /**
+   * Returns the backups of other guests that had the same VMID during the lifetime of this one, as on a NAS that several servers
+   * share. A backup whose configuration cannot be extracted counts as the guest's own.
+   */
+  private async ofOtherServers(
+    node: string,
+    {type}: Guest,
+    config: Readonly<Record<string, unknown>>,
+    entries: readonly PruneEntry[],
+  ): Promise<Result<PruneEntry[], Failure>> {
+    const others: {entry: PruneEntry; saved: SavedConfig['values']}[] = []
+    for (const entry of entries) {
+      const text = await this.backups.config(node, entry.volume)
+      if (text.isErr() && leavesOpen(text.error)) return err(text.error)
+      if (text.isErr()) continue
+      const saved = parseSavedConfig(text.value).values
+      if (!isSameGuest(type, config, saved)) others.push({entry, saved})
+    }
+
+    const concurrent = others.filter(({entry}) => entry.time * 1000 >= madeAt(config))
+    return ok(
+      others
+        .filter((other) => concurrent.some((known) => known === other || isSameGuest(type, known.saved, other.saved)))
+        .map(({entry}) => entry),
     )
   }
 
@@ -262,21 +294,21 @@ export class BackupPruneService extends Service {
 function plansOf(
   entries: readonly PruneEntry[],
   at: {readonly keep: string; readonly node: string; readonly storage: string},
-  former: ReadonlySet<string>,
+  spared: ReadonlySet<string>,
 ): PrunePreview[] {
   const groups = new Map<string, PrunePreview & {backups: PruneDecision[]}>()
   for (const {time, type, vmid, volume, ...entry} of [...entries].sort((a, b) => b.time - a.time)) {
     // Backups without a known guest are never pruned.
     if (vmid === undefined || type === undefined) continue
     const key = `${type}/${vmid}`
-    const isFormer = former.has(volume)
-    const mark = isFormer ? 'keep' : entry.mark
+    const isSpared = spared.has(volume)
+    const mark = isSpared ? 'keep' : entry.mark
     const group = groups.get(key) ?? {...at, vmid, type, removed: 0, backups: []}
     group.backups.push({volume, time: new Date(time * 1000).toISOString().replace('.000Z', 'Z'), mark})
     groups.set(key, {
       ...group,
       removed: group.removed + (mark === 'remove' ? 1 : 0),
-      ...(isFormer && {formerGuest: true}),
+      ...(isSpared && {formerGuest: true}),
     })
   }
 

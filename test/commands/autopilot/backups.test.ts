@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {manifestText} from '../../../src/autopilot/backup/manifest.js'
-import {SigningKey} from '../../../src/autopilot/backup/signing.js'
+import {manifestText} from '../../../src/autopilot/destinations/archive-folder/manifest.js'
+import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
 import {Database} from '../../../src/autopilot/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
@@ -34,7 +34,8 @@ describe('autopilot', () => {
   it('compresses archives with gzip on a machine without zstd, unless zstd is configured', async () => {
     const bin = path.join(home, 'bin')
     fs.mkdirSync(bin)
-    execFileSync('sh', ['-c', 'for name in sh tar gzip find stat cat; do ln -s "$(command -v $name)" "$0"; done', bin])
+    const programs = 'sh tar gzip find stat cat readlink sort'
+    execFileSync('sh', ['-c', `for name in ${programs}; do ln -s "$(command -v $name)" "$0"; done`, bin])
     const root = path.join(home, 'backups')
     const backUp = async (backup: object) => {
       const services = [{name: 'hosts', type: 'generic', backup_paths: ['/etc/hosts']}]
@@ -42,7 +43,8 @@ describe('autopilot', () => {
       return cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, env: {PATH: bin}})
     }
 
-    expect((await backUp({root})).exitCode).to.equal(0)
+    const {exitCode, stdout} = await backUp({root})
+    expect(exitCode, stdout).to.equal(0)
     expect(fs.readdirSync(path.join(root, 'hosts')).join()).to.contain('.tar.gz')
     expect((await run('backup', 'restore', 'hosts', '--to', path.join(home, 'restored'))).exitCode).to.equal(0)
     expect((await backUp({root, compression_algorithm: 'zstd'})).stdout).to.contain('program zstd not found')
@@ -132,7 +134,7 @@ describe('autopilot', () => {
     const {exitCode, result, stderr} = await run('backup', 'run')
     expect([exitCode, result.results?.[0].deleted]).to.deep.equal([0, []])
     for (const text of [stderr, fs.readFileSync(`${home}/messages`, 'utf8')])
-      expect(text).to.contain('cannot write to /sys/homelab')
+      expect(text).to.contain('cannot open /sys/homelab')
     expect((await run('backup', 'verify')).result.error.message).to.contain('cannot open')
     expect((await run('backup', 'list')).result.map(({id}: {id: string}) => id)).to.include(old)
     expect((await run('backup', 'restore', 'photos', '--to', `${home}/copy`)).exitCode).to.equal(0)
@@ -394,30 +396,37 @@ describe('autopilot', () => {
 
   describe('with photos that are lost', () => {
     const at = (name: string): string => path.join(home, name)
-    const isBackedUp = async (...flags: string[]) => (await run('backup', 'run', ...flags)).exitCode === 0
-    const states = async () => (await run('backup', 'list')).result.map(({state}: {state: string}) => state)
+    const held = async () => (await run('backup', 'list')).result.map((backup: object) => 'heldBy' in backup)
+
+    /** Returns the kinds of the findings that are open after a backup. */
+    async function backUp(...flags: string[]): Promise<string[]> {
+      const {exitCode, result} = await run('backup', 'run', ...flags)
+      expect(exitCode).to.equal(0)
+      return (result.results[0].findings ?? []).map(({kind}: {kind: string}) => kind)
+    }
+
     beforeEach(async () => {
       fs.mkdirSync(at('photos'))
       for (const name of 'abcdef') fs.writeFileSync(at(`photos/${name}.jpg`), name.repeat(999))
       const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos'), file()]}]
       fs.writeFileSync(file(), JSON.stringify({backup: {root: at('backups')}, services}))
-      expect(await isBackedUp()).to.equal(true)
+      expect(await backUp()).to.deep.equal([])
       for (const name of 'abcde') fs.rmSync(at(`photos/${name}.jpg`))
     })
 
-    it('compares them with a backup that somebody has touched since', async () => {
+    it('notices lost files although someone has touched the previous backup', async () => {
       for (const name of fs.readdirSync(at('backups/photos'))) fs.chmodSync(at(`backups/photos/${name}`), 0o640)
-      expect(await states()).to.deep.equal(['unverified'])
-      expect(await isBackedUp()).to.equal(false)
+      expect((await run('backup', 'list')).result[0].state).to.equal('unverified')
+      expect(await backUp()).to.deep.equal(['files-lost'])
     })
 
-    it('knows which backups count after the state was lost', async () => {
-      expect([await isBackedUp(), await isBackedUp()]).to.deep.equal([false, false])
+    it('remembers a hold, and its release, after the state database was lost', async () => {
+      expect([await backUp(), await backUp()]).to.deep.equal([['files-lost'], ['files-lost']])
       fs.rmSync(at('state'), {recursive: true})
-      expect(await states()).to.deep.equal(['unverified', 'unverified', 'verified'])
-      expect([await isBackedUp(), await isBackedUp('--accept-changes')]).to.deep.equal([false, true])
+      expect(await held()).to.deep.equal([false, false, true])
+      expect([await backUp(), await backUp('--accept-changes')]).to.deep.equal([['files-lost'], []])
       fs.rmSync(at('state'), {recursive: true})
-      expect((await states())[0]).to.equal('verified')
+      expect(await held()).not.to.include(true)
     })
   })
 

@@ -2,10 +2,9 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import sinon from 'sinon'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {HOMELAB} from '../../helpers/program.js'
-import {PtySession} from '../../helpers/pty.js'
 
 const DAY_MS = 86_400_000
 
@@ -24,14 +23,27 @@ describe('copies in other places', () => {
     fs.mkdirSync(at('photos'))
     fs.writeFileSync(at('photos/cat.jpg'), 'purr')
     fs.writeFileSync(at('messages'), '')
+    pretendOwnDisks('usb', 'attic')
   })
   afterEach(async () => {
+    sinon.restore()
     await cluster.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
 
   const at = (name: string): string => path.join(home, name)
   const disk = (name: string, more: object = {}) => ({name, root: at(name), ...more})
+
+  /** Gives these folders their own device numbers. Otherwise they would share the fate of the primary destination. */
+  function pretendOwnDisks(...names: string[]): void {
+    const {statSync} = fs
+    sinon.replace(fs, 'statSync', ((file: fs.PathLike, options?: fs.StatSyncOptions) => {
+      const stats = statSync(file, options)
+      const index = names.findIndex((name) => `${String(file)}/`.startsWith(`${at(name)}/`))
+      if (index !== -1 && typeof stats?.dev === 'number') stats.dev += index + 1
+      return stats
+    }) as typeof statSync)
+  }
 
   function configure(
     backup: object,
@@ -51,7 +63,14 @@ describe('copies in other places', () => {
   }
 
   async function backUp(...days: number[]): Promise<void> {
-    for (day of days) expect((await run('backup', 'run')).exitCode).to.equal(0)
+    for (day of days) {
+      const {exitCode, result} = await run('backup', 'run')
+      expect(exitCode, JSON.stringify(result)).to.equal(0)
+    }
+  }
+
+  function failures({result}: {result: {results: {error?: {message: string}}[]}}): string[] {
+    return result.results.flatMap(({error}) => error?.message ?? [])
   }
 
   function damageNewest(): void {
@@ -75,7 +94,7 @@ describe('copies in other places', () => {
     await backUp(1)
     expect(messages()).to.equal('')
     await backUp(3)
-    expect(messages()).to.contain('photos@usb: no recent backup').and.contain(at('usb'))
+    expect(messages()).to.contain('photos@usb: no recent copy').and.contain(at('usb'))
     const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
     expect(narrow.stdout).to.match(/usb: unknown\n\nphotos: .*is its disk connected\?\n$/)
     fs.renameSync(at('drawer'), at('usb'))
@@ -90,7 +109,10 @@ describe('copies in other places', () => {
     await backUp(0, 1)
     expect(messages()).to.equal('')
     await backUp(3)
-    expect(messages()).to.contain('photos@usb: no recent backup').and.contain('/sys/homelab')
+    expect(messages())
+      .to.match(/^photos@usb: no recent copy/)
+      .and.contain('/sys/homelab')
+      .and.not.contain('recovered')
   })
 
   it('are not too old because they are made more often than the backups', async () => {
@@ -100,7 +122,10 @@ describe('copies in other places', () => {
     day = 5
     const {evidence, state} = (await run('status', 'photos')).result
     expect(state).to.equal('ok')
-    expect(evidence.map(({where}: {where: string}) => where)).to.deep.equal([at('main/photos'), at('usb/photos')])
+    expect([...new Set(evidence.map(({where}: {where: string}) => where))]).to.deep.equal([
+      at('main/photos'),
+      at('usb/photos'),
+    ])
   })
 
   it('are restored from the place with the newest one', async () => {
@@ -140,52 +165,51 @@ describe('copies in other places', () => {
   })
 
   for (const isStateLost of [false, true])
-    it(`and backups are not replaced because one that did not count is damaged${isStateLost ? ', and the state lost' : ''}`, async () => {
+    it(`keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
       configure({retention: {keep_last: 1}, copies: [disk('usb')]})
       await backUp(0)
+      const [{id}] = (await run('backup', 'list')).result
       fs.rmSync(at('photos/cat.jpg'))
       fs.writeFileSync(at('photos/lost+found'), '')
-      day = 1
-      expect((await run('backup', 'run')).exitCode).to.equal(10)
+      await backUp(1)
       damageNewest()
       if (isStateLost) fs.rmSync(at('state'), {recursive: true})
       expect((await run('backup', 'verify')).exitCode).to.equal(10)
       day = 2
-      expect((await run('backup', 'run')).exitCode).to.equal(10)
-      await run('backup', 'restore', 'photos', '--to', at('out'))
-      expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('purr')
-    })
-
-  describe('of which most have expired', () => {
-    const count = (): number => fs.readdirSync(at('usb/photos')).filter((name) => name.endsWith('.json')).length
-    beforeEach(async () => {
-      configure({copies: [disk('usb')]})
-      await backUp(-3, -2, -1)
-      configure({copies: [disk('usb', {retention: {keep_last: 1}})]})
-    })
-
-    it('are kept and reported if nobody can be asked', async () => {
-      await backUp(0)
-      expect(count()).to.equal(4)
-      expect(messages()).to.contain('photos@usb: old copies not deleted').and.contain('3 of 4')
-      await run('backup', 'copy', '--accept-changes')
-      expect(count()).to.equal(1)
-      expect(messages()).to.contain('photos@usb: recovered')
-    })
-
-    it('are deleted after a question', async () => {
-      for (const [verb, keys, exitCode, left] of [
-        ['run', 'n\r', 0, 4],
-        ['copy', '\u0003', 130, 4],
-        ['copy', 'y\r', 0, 1],
-      ] as const) {
-        const env = {PATH: process.env['PATH']!, HOME: home, HOMELAB_CONFIG_DIR: home, TERM: 'xterm'}
-        const terminal = new PtySession(`${HOMELAB} autopilot backup ${verb}`, env)
-        await terminal.sees(/Delete 3 of 4 copies of photos in usb\?[^]*?\u001B\[\d+G/)
-        terminal.type(keys)
-        expect([await terminal.exited, count()]).to.deep.equal([exitCode, left])
+      await run('backup', 'run')
+      expect((await run('status', 'photos')).result.problem).to.contain('damaged backup')
+      for (const from of [[], ['--from', 'usb']]) {
+        const folder = at(`out-${from.length}`)
+        const {stderr} = await run('backup', 'restore', 'photos', '--backup', id, '--to', folder, ...from)
+        expect(stderr).to.equal('')
+        expect(fs.readFileSync(path.join(folder, at('photos/cat.jpg')), 'utf8')).to.equal('purr')
       }
     })
+
+  it('are refused on the storage of the backups or of other copies, even before the first backup', async () => {
+    const copies = [
+      {name: 'same', storage: 'nas'},
+      {name: 'second', storage: 'local'},
+      {name: 'third', storage: 'local'},
+    ]
+    configure({storage: 'nas', copies}, {name: 'dns', type: 'lxc'})
+    const refusals = [
+      'same is where the backups of dns are, so it has no copies',
+      'third is where the copies in second of dns are, so it has no copies',
+    ]
+    expect(failures(await run('validate', '--online'))).to.deep.equal(refusals)
+    expect((await run('backup', 'run')).result.results[0].copies).to.deep.equal(['second'])
+    expect(failures(await run('backup', 'copy'))).to.deep.equal(refusals)
+    expect(cluster.requests.filter(({path: to}) => to.endsWith('/vzdump'))).to.have.length(2)
+  })
+
+  it('are deleted without a question when a stricter retention policy expires most of them', async () => {
+    configure({copies: [disk('usb')]})
+    await backUp(-3, -2, -1)
+    configure({copies: [disk('usb', {retention: {keep_last: 1}})]})
+    await backUp(0)
+    const count = (folder: string) => fs.readdirSync(at(folder)).filter((name) => name.endsWith('.json')).length
+    expect([count('main/photos'), count('usb/photos')]).to.deep.equal([4, 1])
   })
 
   describe('after a loss', () => {
@@ -198,7 +222,7 @@ describe('copies in other places', () => {
       fs.renameSync(at('usb'), at('drawer'))
       const {exitCode, result} = await run('status', '--lost', 'home')
       expect([exitCode, result[0].place, result[0].state]).to.deep.equal([10, 'usb', 'unknown'])
-      expect(result[0].problem).to.contain('cannot look at usb')
+      expect(result[0].problem).to.contain('cannot check usb')
     })
 
     it('are at home in a place that is known to be there', async () => {
@@ -323,15 +347,14 @@ describe('copies in other places', () => {
     })
 
     for (const isSeen of [true, false])
-      it(`of a backup that does not count do not count either, ${isSeen ? 'however often they are read' : 'also if it is gone'}`, async () => {
+      it(`point to the held backup on the second server after a guest has shrunk${isSeen ? '' : ', even if the newer original is gone'}`, async () => {
         addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
         const [good] = on('pbs')
         for (const one of [...volumes().values()])
           if (one.vmid === good!.vmid && !one.volid.includes(':backup/'))
             put({...one, used: 1e6, data: 1e6} as VolumeRecord)
         await cluster.simulator.world.clock.advance(DAY_MS / 1000)
-        day = 1
-        expect((await run('backup', 'run')).exitCode).to.equal(10)
+        await backUp(1)
         sync()
         if (!isSeen) volumes().delete(volumeKey(on('pbs').find(({volid}) => volid !== good!.volid)!))
         if (!isSeen) await run('backup', 'list')
@@ -339,10 +362,20 @@ describe('copies in other places', () => {
         await run('backup', 'verify', '--from', 'offsite')
         for (const one of on('pbs')) volumes().delete(volumeKey(one))
         for (const from of [[], ['--from', 'offsite']]) {
-          const {result} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
-          expect(JSON.stringify(result)).to.contain(good!.volid.replace('pbs:', 'far:'))
+          const {stderr} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
+          expect(stderr).to.contain(`--backup ${good!.volid.replace('pbs:', 'far:')}`)
         }
       })
+
+    it('cannot be made in a folder, which validate --online says beforehand', async () => {
+      configure({proxmox_backup_server: SERVER, copies: [disk('usb')]}, {name: 'db', type: 'vm'})
+      const reason = 'is on a Proxmox Backup Server, which keeps no archives'
+      const validated = await run('validate', '--online')
+      expect([validated.exitCode, failures(validated)]).to.deep.equal([10, [`storage pbs ${reason}`]])
+      const {error} = (await run('backup', 'copy')).result.results[0]
+      expect(error).to.include({code: 'not-supported', message: `${on('pbs')[0]!.volid} ${reason}`})
+      expect(error.hint).to.contain('another backup server')
+    })
 
     it('are in the recovery kit', async () => {
       const {files, places} = (await run('recovery-kit', '--yes')).result
@@ -355,11 +388,11 @@ describe('copies in other places', () => {
 
     it('are reported if none arrives, and when one has', async () => {
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
+      await cluster.simulator.world.clock.advance((3 * DAY_MS) / 1000)
       await backUp(3)
-      expect(messages()).to.contain('db@offsite: no recent backup')
-      day = 0
+      expect(messages()).to.contain('db@offsite: no recent copy')
       sync()
-      await backUp(0.1)
+      await backUp(3.1)
       expect(messages()).to.contain('db@offsite: recovered')
     })
 

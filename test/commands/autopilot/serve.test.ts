@@ -164,18 +164,19 @@ describe('autopilot serve', () => {
       .and.to.contain('using the new settings: 1 service\n')
   })
 
-  it('waits for a state folder that cannot be written, and reports it', async () => {
+  it('starts although the state folder cannot be written, and sends an alert', async () => {
     const [folder, messages] = ['state', 'messages'].map((name) => path.join(home, name)) as [string, string]
     const notifications = [{type: 'command', command: ['sh', '-c', `cat >> ${messages}`]}]
     const settings = {state_dir: path.join(folder, 'autopilot'), services: [], notifications}
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(settings))
     // Not even root can write there.
     fs.symlinkSync('/sys/kernel', folder)
-    const sleep = async (milliseconds: number, signal?: AbortSignal) =>
-      fs.lstatSync(folder).isSymbolicLink() ? fs.rmSync(folder) : systemClock.sleep(milliseconds, signal)
-    const {exitCode} = await serve((lines) => expect(lines).to.contain('dashboard: '), {}, {sleep})
-    expect(exitCode).to.equal(0)
-    expect(fs.readFileSync(messages, 'utf8')).to.contain('nothing is backed up')
+    const {exitCode, stderr} = await serve(async (lines) => {
+      expect(lines).to.contain('dashboard: ')
+      while (!fs.existsSync(messages) || fs.statSync(messages).size === 0) await systemClock.sleep(10)
+    })
+    expect(exitCode, stderr).to.equal(0)
+    expect(fs.readFileSync(messages, 'utf8')).to.contain('cannot open').and.contain('Backups and checks continue')
   })
 
   it('is reported by autopilot status as long as its process exists', async () => {

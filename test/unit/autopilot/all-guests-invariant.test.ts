@@ -2,12 +2,13 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 import {ok, okAsync} from 'neverthrow'
 import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import {Catalog} from '../../../src/autopilot/catalog/catalog.js'
 import type {RawAutopilot} from '../../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 import {AllGuests} from '../../../src/autopilot/hosts/all-guests.js'
-import {isGuestService} from '../../../src/autopilot/services/list.js'
 import type {KnownGuest} from '../../../src/autopilot/settings/known-guest.js'
 import {guestSelector, type ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {isInCluster, primaryTarget} from '../../../src/autopilot/settings/target.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
 import type {Guest, GuestType} from '../../../src/domain/guest.js'
 import {resolveGuest} from '../../../src/services/lookup/guests.js'
@@ -16,6 +17,8 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 
 const FILE = '/etc/homelab-autopilot.yaml'
 const READING = {file: FILE, home: '/', env: {}, uid: 0, signal: new AbortController().signal, timeZone: 'UTC'}
+
+type Records = Pick<Autopilot, 'catalog' | 'state'>
 
 interface RealGuest {
   readonly vmid: number
@@ -35,7 +38,7 @@ function reported({isOffline, name, template = false, type, vmid}: RealGuest): G
 
 /** Refreshes the guests as a command does, records a backup of each service, and returns the services. */
 async function refresh(
-  state: AutopilotState,
+  {catalog, state}: Records,
   guests: readonly RealGuest[],
   file: object,
 ): Promise<readonly ServiceSettings[]> {
@@ -50,22 +53,27 @@ async function refresh(
     },
   }
   const pve = {repository: () => repository} as unknown as Pve
-  const autopilot = {settings: autopilotSettings(raw, [], READING), state, signal: READING.signal} as Autopilot
+  const autopilot = {settings: autopilotSettings(raw, [], READING), catalog, state, signal: READING.signal} as Autopilot
   const refreshed = await new AllGuests(autopilot).refresh(ok(pve))
   expect(refreshed.isOk()).to.equal(true)
-  const {services} = autopilotSettings(raw, [], READING, state.guests(FILE))
-  for (const {name} of services) state.putBackup({id: name, service: name, run: 'r', time: 0, sizeBytes: 1}, 'verified')
-  return services
+  const settings = autopilotSettings(raw, [], READING, state.guests(FILE))
+  const receipt = {id: 'a', run: 'r', time: 0, sizeBytes: 1}
+  for (const service of settings.services)
+    if (!catalog.hasReplicas(service.name)) catalog.save(primaryTarget(settings, service), {receipt, observations: []})
+  return settings.services
 }
 
 /** Returns the names of the services whose backup would find this guest. */
 function servicesOf(vmid: number, services: readonly ServiceSettings[], guests: readonly RealGuest[]): string[] {
   const finds = (service: ServiceSettings): boolean =>
     resolveGuest(guests.map(reported), ...guestSelector(service)).unwrapOr(undefined)?.vmid === vmid
-  return services.filter((service) => service.backup && isGuestService(service) && finds(service)).map(({name}) => name)
+  return services.filter((service) => service.backup && isInCluster(service) && finds(service)).map(({name}) => name)
 }
 
-const newState = async (): Promise<AutopilotState> => new AutopilotState(await memoryDatabase(), () => 0, process.pid)
+async function newRecords(): Promise<Records> {
+  const database = await memoryDatabase()
+  return {state: new AutopilotState(database, () => 0, process.pid), catalog: new Catalog(database, FILE, () => 0)}
+}
 
 describe('guests: all', () => {
   const names = fc.constantFrom(
@@ -112,9 +120,9 @@ describe('guests: all', () => {
   it('makes every guest exactly one service after each refresh, unless it is excluded', async () => {
     const rounds = fc.array(fc.array(change, {minLength: 1, maxLength: 3}), {minLength: 1, maxLength: 10})
     const property = fc.asyncProperty(oldState, listed, rounds, async (old, firstListed, allChanges) => {
-      const state = await newState()
+      const records = await newRecords()
       const rest = {node: 'pve1', status: 'running', template: false, tags: [], hasRun: true} as const
-      state.setGuests(
+      records.state.setGuests(
         FILE,
         old.map((entry) => ({...rest, ...entry})),
       )
@@ -135,11 +143,11 @@ describe('guests: all', () => {
         const guests = [...cluster.values()]
         const photos = {name: 'photos', type: 'generic', backup_paths: ['/srv']}
         const file = {except: ['skip', 104], services: [...own, photos]}
-        const services = await refresh(state, guests, file)
+        const services = await refresh(records, guests, file)
         const serviceNames = services.map(({name}) => name)
         expect(serviceNames).to.deep.equal([...new Set(serviceNames)])
         for (const name of serviceNames) expect(name).to.match(/^[A-Za-z\d][\w.-]*$/)
-        const known = state.guests(FILE)
+        const known = records.state.guests(FILE)
         for (const {identity, isOffline, name, template, type, vmid} of guests) {
           if (template) continue
           const entries = known.filter((entry) => entry.vmid === vmid && entry.type === type)
@@ -153,7 +161,7 @@ describe('guests: all', () => {
             expect(entries.filter((entry) => entry.isGone && entry.identity === identity)).to.deep.equal([])
         }
 
-        const again = await refresh(state, guests, file)
+        const again = await refresh(records, guests, file)
         expect(again, 'a second refresh changes nothing').to.have.deep.members([...services])
       }
     })
@@ -163,41 +171,41 @@ describe('guests: all', () => {
   const db: RealGuest = {vmid: 100, type: 'qemu', name: 'db', identity: 'a'}
   const scratch: RealGuest = {vmid: 103, type: 'qemu', name: 'scratch', identity: 'b'}
   const LISTS_DB = {services: [{name: 'db', type: 'vm'}]}
-  const owners = async (state: AutopilotState, guests: readonly RealGuest[]): Promise<string[]> => {
-    const services = await refresh(state, guests, LISTS_DB)
+  const owners = async (records: Records, guests: readonly RealGuest[]): Promise<string[]> => {
+    const services = await refresh(records, guests, LISTS_DB)
     return services.map(({isGone, name, vmid}) => `${name} ${isGone ? 'gone' : vmid}`)
   }
 
   it('keeps a listed service with its guest while another guest has the same name', async () => {
-    const state = await newState()
+    const records = await newRecords()
     for (const name of ['scratch', 'db', 'scratch'])
-      expect(await owners(state, [db, {...scratch, name}]), name).to.have.members(['db 100', 'scratch 103'])
+      expect(await owners(records, [db, {...scratch, name}]), name).to.have.members(['db 100', 'scratch 103'])
   })
 
   it('moves a listed service to the guest that replaces its renamed guest', async () => {
-    const state = await newState()
-    await owners(state, [db])
+    const records = await newRecords()
+    await owners(records, [db])
     const renamed = {...db, name: 'db-old'}
-    expect(await owners(state, [renamed])).to.deep.equal(['db 100'])
-    expect(await owners(state, [renamed, {...scratch, name: 'db'}])).to.have.members(['db 103', 'db-old 100'])
+    expect(await owners(records, [renamed])).to.deep.equal(['db 100'])
+    expect(await owners(records, [renamed, {...scratch, name: 'db'}])).to.have.members(['db 103', 'db-old 100'])
   })
 
   it('repairs a state database in which an existing guest is marked as gone', async () => {
-    const state = await newState()
+    const records = await newRecords()
     const entry = {...reported(scratch), identity: 'b', hasRun: true}
     const broken: KnownGuest[] = [
       {...entry, service: 'scratch', isGone: true},
       {...entry, service: 'db', isGone: false},
     ]
-    state.setGuests(FILE, broken)
-    expect(await owners(state, [db, scratch])).to.have.members(['db 100', 'scratch 103'])
+    records.state.setGuests(FILE, broken)
+    expect(await owners(records, [db, scratch])).to.have.members(['db 100', 'scratch 103'])
   })
 
   it('tells two nameless VMs with the same VMID apart', async () => {
-    const state = await newState()
+    const records = await newRecords()
     const nameless = {...scratch, name: undefined}
-    expect(await owners(state, [db, nameless])).to.include('vm-103 103')
-    const after = await owners(state, [db, {...nameless, identity: 'c'}])
+    expect(await owners(records, [db, nameless])).to.include('vm-103 103')
+    const after = await owners(records, [db, {...nameless, identity: 'c'}])
     expect(after).to.have.members(['db 100', 'vm-103 gone', 'vm-103-2 103'])
   })
 })

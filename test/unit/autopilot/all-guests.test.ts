@@ -2,13 +2,14 @@ import {expect} from 'chai'
 import {ok, okAsync} from 'neverthrow'
 import {AllGuests} from '../../../src/autopilot/hosts/all-guests.js'
 import type {KnownGuest} from '../../../src/autopilot/settings/known-guest.js'
-import {serviceStatus} from '../../../src/autopilot/backup/status.js'
+import {serviceStatus} from '../../../src/autopilot/catalog/status.js'
 import {monitored} from '../../../src/autopilot/settings/monitored.js'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import {primaryTarget} from '../../../src/autopilot/settings/target.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {serviceNamed} from '../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
@@ -20,14 +21,14 @@ const guest = (vmid: number, name: string | undefined, more: Partial<Guest> = {}
 })
 
 describe('the guests of the cluster as services', () => {
-  let state: AutopilotState
+  let autopilot: StubAutopilot
   let guests: readonly Guest[]
   /** What makes each guest unique, by its VMID. */
   let config: Readonly<Record<number, object>>
   let taken: ReadonlySet<number>
 
   beforeEach(async () => {
-    state = new AutopilotState(await memoryDatabase(), () => 0, process.pid)
+    autopilot = new StubAutopilot({database: await memoryDatabase()})
     config = {}
     taken = new Set()
   })
@@ -37,11 +38,16 @@ describe('the guests of the cluster as services', () => {
     pve.stub(Inventory).current.callsFake(() => okAsync({nodes: [], storages: [], guests: [...guests]}))
     pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!taken.has(vmid)))
     pve.stub(GuestRepository).config.callsFake(({vmid}) => okAsync((config[vmid] ?? {}) as never))
-    const known = (await new AllGuests(new StubAutopilot({settings: DEFAULTS, state})).refresh(ok(pve)))._unsafeUnwrap()
+    const known = (await new AllGuests(autopilot).refresh(ok(pve)))._unsafeUnwrap()
     return known.map((one: KnownGuest) => `${one.service}${one.isGone ? ' gone' : ''}`)
   }
-  const backUp = (service: string): void =>
-    state.putBackup({id: service, service, run: 'r', time: 0, sizeBytes: 1}, 'verified')
+  function backUp(service: string): void {
+    const target = primaryTarget(DEFAULTS, serviceNamed(service))
+    const at = autopilot.timing.now()
+    const receipt = {id: service, run: 'r', time: at, sizeBytes: 1}
+    autopilot.catalog.recordScan(target, {address: 'storage nas', replicas: []})
+    autopilot.catalog.save(target, {receipt, observations: [{kind: 'read', at, sizeBytes: 1}]})
+  }
 
   it('stay if they are only invisible, or their node is off, and go if they were deleted', async () => {
     guests = [guest(100, 'web'), guest(101, 'db')]
@@ -95,10 +101,10 @@ describe('the guests of the cluster as services', () => {
   })
 
   it('are no problem once they are deleted, whatever was wrong before', () => {
+    const {catalog, state, timing} = autopilot
     state.addRun('r', 'backup', ['web'])
     state.endStep('r', 'web', 'failed', {message: 'VM 100 not found'})
     backUp('web')
-    state.putLook('web', undefined)
     const web = {name: 'web', type: 'vm', vmid: 100, backup: false, isGone: true, paths: [], exclude: []} as const
     const down = {
       ...monitored('service', 'web'),
@@ -108,7 +114,11 @@ describe('the guests of the cluster as services', () => {
       count: 0,
       problem: 'off',
     } as const
-    const [row] = serviceStatus({...DEFAULTS, services: [web]}, state, 0, new Map([['web', down]]))
+    const [row] = serviceStatus(
+      {settings: {...DEFAULTS, services: [web]}, catalog, state},
+      timing.now(),
+      new Map([['web', down]]),
+    )
     expect(row).to.deep.include({state: 'ok', backup: 'gone'}).and.not.to.have.any.keys('problem', 'health')
   })
 

@@ -4,13 +4,14 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {setImmediate} from 'node:timers/promises'
+import {okAsync, ResultAsync} from 'neverthrow'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import {systemClock} from '../../../src/domain/time/clock.js'
 import {projectPaths} from '../../../src/autopilot/programs/compose-files.js'
 import {readProject} from '../../../src/autopilot/programs/compose.js'
-import {betweenCommands} from '../../../src/autopilot/backup/host-files.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {ResticStore} from '../../../src/autopilot/backup/restic/store.js'
+import {kindOf} from '../../../src/autopilot/services/list.js'
+import {withHooks} from '../../../src/autopilot/sources/hooks.js'
+import {capturerOf, fileService, RUN} from '../../helpers/file-capture.js'
 
 /** A service as `docker compose config` of release 2.26 prints it. */
 const CONFIG = `name: paperless
@@ -155,50 +156,33 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     expect((await paths(without))._unsafeUnwrapErr().message).to.equal(`${at('project')} not found on this computer`)
   })
 
-  it('is stored by restic file by file, between its commands', async () => {
-    const restic = `echo "$1 $*" >> ${at('log')}
-      case "$1" in
-        backup) echo '{"snapshot_id": "abc", "total_bytes_processed": 7}' ;;
-        snapshots)
-          if grep -q ^backup ${at('log')}; then echo '[{"id": "abc", "tree": "def", "time": "2026-01-31T03:30:00Z", "paths": []}]'; else echo '[]'; fi ;;
-      esac`
-    const store = new ResticStore(
-      at('restic'),
-      undefined,
-      stubs({docker: docker(), restic}),
-      () => 'secret',
-      systemClock,
+  const project = (hooks: Partial<ServiceSettings>): ServiceSettings =>
+    fileService([], {name: 'paperless', type: 'docker', compose: at('project'), ...hooks})
+
+  it('is offered file by file, between hooks that run in its folder', async () => {
+    const service = project({pre: `pwd > ${at('log')}`, post: 'echo cannot start >&2; false'})
+    const capturer = capturerOf(service, {programs: stubs({docker: docker()})})
+    const captured = await capturer.capture({run: RUN, earlier: []}, ({tree}) =>
+      okAsync({paths: tree?.paths, log: fs.readFileSync(at('log'), 'utf8')}),
     )
-    const service: ServiceSettings = {
-      ...{name: 'paperless', type: 'docker', backup: true, paths: [], exclude: [], compose: at('project')},
-      ...{pre: `pwd >> ${at('log')}`, post: 'echo cannot start >&2; false'},
-    }
-    const made = (await store.make(service, {run: '20260131-033000-aaaa', accept: false}))._unsafeUnwrap()
-    expect(made.warnings).to.deep.equal(['post: sh failed with exit code 1: cannot start'])
-    const log = fs.readFileSync(at('log'), 'utf8').split('\n')
-    const stored = log.findIndex((line) => line.startsWith('backup '))
-    expect(log[stored - 1]).to.equal(at('project'))
-    expect(log[stored]).to.match(new RegExp(` -- ${at('project')} ${at('media')} ${at('volume')}$`))
+    const {cleanupFailure, value} = captured._unsafeUnwrap()
+    expect(value).to.deep.equal({paths: [at('project'), at('media'), at('volume')], log: `${at('project')}\n`})
+    expect(cleanupFailure?.message).to.equal('post: sh failed with exit code 1: cannot start')
   })
 
-  it('is started again by its command if the backup is interrupted', async () => {
+  it('is started again by its post hook if the backup is interrupted', async () => {
     const interrupted = new AbortController()
     const read = new EventEmitter()
     const programs = new Programs(process.env, interrupted.signal)
-    const service: ServiceSettings = {
-      ...{name: 'paperless', type: 'docker', backup: true, paths: [], exclude: [], compose: at('project')},
-      ...{pre: 'touch stopped', post: 'sleep 0.05; rm stopped; touch started'},
-    }
-    const done = betweenCommands(service, programs, async () => {
+    const service = project({pre: 'touch stopped', post: 'sleep 0.05; rm stopped; touch started'})
+    const done = withHooks(service, kindOf(service).layout!, programs, () => {
       expect(fs.readdirSync(at('project'))).to.include('stopped')
       interrupted.abort()
-      const stopped = await programs.run({command: 'true', args: []})
-      read.emit('end')
-      return stopped.map(() => ({warnings: []}))
+      return new ResultAsync(programs.run({command: 'true', args: []}).finally(() => read.emit('end')))
     })
     await once(read, 'end')
     await setImmediate()
-    // What a command waits for at its end.
+    // Every command waits for this before it exits.
     await programs.finished()
     expect(fs.readdirSync(at('project'))).to.have.members(['inside', 'started'])
     expect((await done).isErr()).to.equal(true)

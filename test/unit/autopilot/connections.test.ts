@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {insideCheck} from '../../../src/autopilot/checks/probe.js'
-import {connections, isPassthrough} from '../../../src/autopilot/restore-tests/isolation.js'
+import {connections, isPassthrough} from '../../../src/autopilot/hypervisors/proxmox/isolation.js'
 
 describe('what connects a restored guest to others', () => {
   const vm = (config: Record<string, unknown>) => connections('qemu', 105, config)

@@ -1,4 +1,6 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
 import path from 'node:path'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
@@ -6,26 +8,30 @@ import type {AutopilotSettings, ServiceSettings} from '../../../src/autopilot/se
 import {fail} from '../../../src/domain/failure.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import {Database} from '../../../src/autopilot/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {AutopilotState, type RunKind} from '../../../src/autopilot/state/state.js'
 import {Daemon} from '../../../src/autopilot/daemon/daemon.js'
-import {BackupRuns} from '../../../src/autopilot/backup/runs.js'
+import {BackupRuns} from '../../../src/autopilot/jobs/backup.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
 import {RollbackRuns} from '../../../src/autopilot/runs/rollbacks.js'
 import {UpdateRuns} from '../../../src/autopilot/runs/updates.js'
+import {memoryDrivers, MemoryStorage} from '../../helpers/autopilot/memory-drivers.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
 const START = Date.UTC(2026, 0, 31)
 const HOUR_MS = 3_600_000
-const STOPPED = 'nothing is backed up, updated or checked until the state can be written again:'
 const update = {strategy: 'apt', snapshot: true, restart: false} as const
 const service = (name: string): ServiceSettings => ({name, type: 'vm', backup: true, paths: [], exclude: [], update})
 
 describe('the daemon', () => {
   let clock: sinon.SinonFakeTimers
   let state: AutopilotState
+  let database: Database
+  let storage: MemoryStorage
   let done: string[]
   let tidied: string[]
   let stop: AbortController
@@ -35,7 +41,9 @@ describe('the daemon', () => {
   let check: Monitor['check']
 
   beforeEach(async () => {
-    state = new AutopilotState(await memoryDatabase(), () => Date.now(), process.pid)
+    database = await memoryDatabase()
+    storage = new MemoryStorage('nas')
+    state = new AutopilotState(database, () => Date.now(), process.pid)
     // Timers that other tests have left must not run for days here.
     clock = sinon.useFakeTimers({now: START, toFake: ['Date']})
     done = []
@@ -105,9 +113,14 @@ describe('the daemon', () => {
       },
       ...settings,
     } as unknown as AutopilotSettings
+    const timing = {...systemClock, sleep, random: () => 0}
     const queue = (...words: string[]): void => void queued.push(words.join(' '))
-    return new StubAutopilot({settings: all, state, timing: {...systemClock, sleep, random: () => 0}})
-      .with(Outbox, {deliver: () => deliver(), queue, sendUnrecorded: queue})
+    return new StubAutopilot({settings: all, database, state, timing, drivers: memoryDrivers(() => storage)})
+      .with(Outbox, {
+        deliver: () => deliver(),
+        queue: (event: string, name: string, text: string) => queue(event, name, text),
+        sendUnrecorded: async (...words: string[]) => (queue(...words), true),
+      })
       .with(Monitor, {check: (...checked: Parameters<Monitor['check']>) => check(...checked)})
       .with(BackupRuns, runOf('backup', all.file))
       .with(RestoreTests, runOf('restore-test', all.file))
@@ -187,17 +200,31 @@ describe('the daemon', () => {
     expect(sent - before).to.equal(4)
   })
 
-  for (const problem of ['database or disk is full', 'database disk image is malformed'])
-    it(`continues when the state cannot be written for a while, and reports that: ${problem}`, async () => {
-      const write = sinon.stub(state, 'setLastTime').throws(new Error(problem))
-      void daemon({cooldownMs: HOUR_MS}).run(stop.signal)
-      await clock.tickAsync(1.5 * HOUR_MS)
-      // Once in each cooldown.
-      expect(queued).to.deep.equal(Array(2).fill(`disk_space_warning state of the autopilot ${STOPPED} ${problem}`))
-      write.restore()
-      await clock.tickAsync(2.5 * HOUR_MS)
-      expect(runs()).to.deep.equal(['backup 31T03:30'])
-    })
+  it('only backs up while the state database cannot be used, reports that once, and returns to it', async () => {
+    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-daemon-'))
+    const sqlite = await loadSqlite()
+    const database = Database.open(folder, sqlite, () => {})._unsafeUnwrap()
+    const other = Database.open(folder, sqlite)._unsafeUnwrap()
+    state = new AutopilotState(database, () => Date.now(), process.pid)
+    void daemon({cooldownMs: 60_000}).run(stop.signal)
+    await clock.tickAsync(3.4 * HOUR_MS)
+    other.run('alter table schedules rename to hidden')
+    await clock.tickAsync(60_000)
+    state.setLastTime('backup of lab.yaml', START)
+    state.setLastTime('update of lab.yaml', START)
+    await clock.tickAsync(1.2 * HOUR_MS)
+    expect(runs()).to.deep.equal(['backup 31T03:30'])
+
+    other.run('alter table hidden rename to schedules')
+    await clock.tickAsync(30_000)
+    expect(runs()).to.deep.equal(['backup 31T03:30', 'update 31T04:37'])
+    expect(other.all('select kind from runs order by rowid').map(({kind}) => kind)).to.deep.equal(['backup', 'update'])
+    expect(queued.filter((text) => text.startsWith('disk_space_warning'))).to.have.length(1)
+    stop.abort()
+    await clock.runAllAsync()
+    for (const connection of [database, other]) connection.close()
+    fs.rmSync(folder, {recursive: true})
+  })
 
   it('continues what was interrupted, and leaves alone rollbacks and what is old, done or of another file', async () => {
     state.addRun('old', 'backup', ['db'])
@@ -308,12 +335,12 @@ describe('the daemon', () => {
   })
 
   it('reports services whose backup is too old', async () => {
-    const made = {id: 'a', run: '', time: START - 72 * HOUR_MS, sizeBytes: 1}
-    state.putBackup({...made, service: 'db'}, 'verified')
-    state.putBackup({...made, id: 'b', service: 'git', time: START}, 'verified')
+    storage.plant('db', {time: START - 72 * HOUR_MS})
+    storage.plant('git', {time: START})
     void daemon({services: [service('db'), service('git')]}).run(stop.signal)
     await clock.tickAsync(4 * HOUR_MS)
-    expect(queued).to.deep.equal(['backup_stale db the last verified backup is of 2026-01-28T00:00:00.000Z'])
+    expect(queued).to.have.length(1)
+    expect(queued[0]).to.match(/^backup_stale db the last backup is from 28 Jan, 00:00/)
   })
 
   it('checks everything at once, then each service at a time of its own', async () => {

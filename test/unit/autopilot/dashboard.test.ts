@@ -14,7 +14,7 @@ import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import type {Health} from '../../../src/autopilot/settings/health.js'
 import {monitored, type Monitored} from '../../../src/autopilot/settings/monitored.js'
 import {EVENT_NAMES} from '../../../src/autopilot/settings/notification.js'
-import type {AutopilotSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import type {AutopilotSettings} from '../../../src/autopilot/settings/settings.js'
 import {failure} from '../../../src/domain/failure.js'
 import type {Database} from '../../../src/autopilot/state/database.js'
 import {HealthRecords} from '../../../src/autopilot/state/health-records.js'
@@ -27,7 +27,10 @@ import {ntfy} from '../../../src/autopilot/channels/ntfy.js'
 import type {Reading} from '../../../src/autopilot/file/reading.js'
 import {autopilotSchema, keysAt, type RawCommon} from '../../../src/autopilot/file/schema.js'
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
-import {BackupCheck} from '../../../src/autopilot/backup/check.js'
+import {recordStored} from '../../../src/autopilot/jobs/store.js'
+import {copyTargets, primaryTarget, type Target} from '../../../src/autopilot/settings/target.js'
+import {serviceNamed} from '../../helpers/autopilot/job-lab.js'
+import {memoryDrivers, MemoryStorage} from '../../helpers/autopilot/memory-drivers.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const TOKEN = 'k'.repeat(43)
@@ -93,22 +96,32 @@ describe('dashboard', () => {
   let site: Site
   let state: AutopilotState
   let autopilot: StubAutopilot
+  let storage: MemoryStorage
+
+  const newAutopilot = (installation: ConstructorParameters<typeof StubAutopilot>[0]): StubAutopilot =>
+    new StubAutopilot({database, drivers: memoryDrivers(() => storage), ...installation})
+
+  /** Stores and records a verified replica. */
+  function store(target: Target | string, time: number, sizeBytes: number): void {
+    const resolved = typeof target === 'string' ? primaryTarget(autopilot.settings, serviceNamed(target)) : target
+    autopilot.catalog.recordScan(resolved, {address: storage.name, medium: storage.medium, replicas: []})
+    recordStored(autopilot, resolved, storage.plant(resolved.name, {id: resolved.name, time, sizeBytes}))
+  }
 
   beforeEach(async () => {
     database = await memoryDatabase()
+    storage = new MemoryStorage('nas')
     health = new HealthRecords(database)
     ;[started, errors] = [[], []]
     state = new AutopilotState(database, () => NOW, process.pid)
-    autopilot = new StubAutopilot({
-      ...{settings: settingsFor(['db', 'git', HOSTILE]), state, health},
+    autopilot = newAutopilot({
+      settings: settingsFor(['db', 'git', HOSTILE]),
+      state,
+      health,
       timing: new FakeClock(NOW),
     })
       .with(Outbox, {waiting: () => []})
       .with(ClusterWatch, {read: () => okAsync(cluster)})
-      .with(BackupCheck, {
-        look: async (services: readonly ServiceSettings[]) =>
-          services.forEach(({name}) => void state.putLook(name, undefined)),
-      })
       .with(StorageEstimates, {
         all: async () => ({
           results: [{target: HOSTILE, ok: false, error: failure('not-found', HOSTILE)}],
@@ -238,7 +251,7 @@ describe('dashboard', () => {
     observe(monitored('service', HOSTILE), {state: 'down', problem: HOSTILE, cause: monitored('service', HOSTILE)})
     observe(monitored('node', HOSTILE), {state: 'down', problem: HOSTILE})
     backUp(HOSTILE, '20260131-1', {message: HOSTILE, hint: HOSTILE})
-    state.putBackup({id: HOSTILE, service: HOSTILE, run: 'r', time: NOW - 1, sizeBytes: 1}, 'verified')
+    store(HOSTILE, NOW - 1, 1)
     for (const path of [
       '/',
       `/services/${name}`,
@@ -265,21 +278,19 @@ describe('dashboard', () => {
   it('shows how old the copies in each place are', async () => {
     const settings = settingsFor(['db', 'git'])
     const place = {name: HOSTILE, services: ['db'], prune: true, backup: settings.backup}
-    const copied = new StubAutopilot({
+    const copied = newAutopilot({
       settings: {...settings, copies: [place]},
       state,
       health,
       timing: new FakeClock(NOW),
     })
       .with(ClusterWatch, {read: () => okAsync(cluster)})
-      .with(BackupCheck, {look: async () => {}})
       .with(StorageEstimates, {all: async () => ({results: [], total: {}})})
     app = dashboard(copied, site)
     expect(await read('/storage'))
       .to.contain('<th scope="col">&lt;img')
       .and.contain('missing</')
-    state.putBackup({id: 'a', service: `db@${HOSTILE}`, run: 'r', time: NOW - 3 * 3_600_000, sizeBytes: 1}, 'verified')
-    state.putLook(`db@${HOSTILE}`, undefined)
+    store(copyTargets(copied.settings, settings.services)[0]!, NOW - 3 * 3_600_000, 1)
     expect(await read('/storage'))
       .to.contain('3h ago')
       .and.not.contain('>git<')
@@ -290,15 +301,13 @@ describe('dashboard', () => {
     const check = {type: 'push', service: 'db', intervalMs: DAY_MS, timeoutMs: 1000}
     const settings = settingsFor(['db', 'git'])
     const services = [{name: 'db', dependsOn: [], checks: [check]}]
-    const own = new StubAutopilot({
+    const own = newAutopilot({
       settings: {...settings, monitoring: {...settings.monitoring, services}},
       state,
       health,
       timing,
       programs: new Programs({}),
-    })
-      .with(BackupCheck, {look: async () => {}})
-      .with(ClusterWatch, {read: () => okAsync(cluster)})
+    }).with(ClusterWatch, {read: () => okAsync(cluster)})
     app = dashboard(own, site)
     const {pushUrl} = JSON.parse(await read('/api/v1/services/db')) as {pushUrl: string}
     const {pathname} = new URL(pushUrl)
@@ -365,8 +374,7 @@ describe('dashboard', () => {
   it('shows what needs attention first', async () => {
     observe(monitored('service', 'db'))
     observe(monitored('service', 'git'), {state: 'down', problem: 'git.lan answered 502'})
-    for (const service of ['db', 'git', HOSTILE])
-      state.putBackup({id: service, service, run: 'r', time: NOW - 3_600_000, sizeBytes: GIB}, 'verified')
+    for (const service of ['db', 'git', HOSTILE]) store(service, NOW - 3_600_000, GIB)
     const rows = JSON.parse(await read('/api/v1/services'))
     expect(rows[0]).to.deep.include({
       name: 'git',
@@ -403,13 +411,13 @@ describe('dashboard', () => {
 
   it('shows many services in little room, one cause once, and finds what somebody looks for', async () => {
     const names = Array.from({length: 60}, (_, at) => `service-${at}`)
-    autopilot.change(new StubAutopilot({settings: settingsFor(names), state, health, timing: new FakeClock(NOW)}))
+    autopilot.change(newAutopilot({settings: settingsFor(names), state, health, timing: new FakeClock(NOW)}))
     names.forEach((service, at) => {
       const failed = {state: 'down', problem: 'silent'} as const
       const why =
         at < 12 ? {...failed, cause: monitored('node', 'pve1')} : at === 12 ? {...failed, problem: 'full'} : {}
       observe(monitored('service', service), why)
-      state.putBackup({id: service, service, run: 'r', time: NOW - 3_600_000, sizeBytes: GIB}, 'verified')
+      store(service, NOW - 3_600_000, GIB)
     })
     const rowsOf = (page: string) =>
       [...page.matchAll(/<tr role="row"><th role="rowheader".*?>(service-\d+)</g)].map(([, name]) => name)
@@ -428,7 +436,7 @@ describe('dashboard', () => {
     const settings = settingsFor(['db'])
     const copies = [{name: 'attic', schedule: '04:00', services: ['db'], prune: true, backup: settings.backup}]
     autopilot.change(
-      new StubAutopilot({
+      newAutopilot({
         settings: {...settings, copies, restoreTests: {...DEFAULTS.restoreTests, schedule: '2026-03-01 05:00'}},
         ...{state, health, timing: new FakeClock(NOW)},
       }),
@@ -438,9 +446,7 @@ describe('dashboard', () => {
       .to.contain('No runs yet')
       .and.contain(coming)
     expect(await read('/messages')).to.contain('homelab autopilot notify phone')
-    autopilot.change(
-      new StubAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}),
-    )
+    autopilot.change(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/')).to.contain('homelab autopilot init')
     expect(await read('/messages')).to.contain('Nobody will hear of problems')
   })
@@ -533,7 +539,7 @@ describe('dashboard', () => {
     const sections = keysAt(autopilotSchema, []).filter((key) => key !== 'global')
     expect(file).to.have.all.keys(sections)
     const settings = autopilotSettings(file, [], {file: 'a.yaml', timeZone: 'UTC', env: {}} as Reading)
-    app = dashboard(new StubAutopilot({settings, state, health}), site)
+    app = dashboard(newAutopilot({settings, state, health}), site)
     const page = await read('/configuration')
     expect([...page.matchAll(/<b>(\w+):<\/b>/g)].map(([, key]) => key)).to.have.members(sections)
     for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired']) expect(page).to.contain(value)

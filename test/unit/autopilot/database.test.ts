@@ -6,6 +6,7 @@ import {monitored} from '../../../src/autopilot/settings/monitored.js'
 import {HealthRecords} from '../../../src/autopilot/state/health-records.js'
 import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {Database} from '../../../src/autopilot/state/database.js'
+import {AutopilotState} from '../../../src/autopilot/state/state.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
 describe('the state database', () => {
@@ -21,28 +22,12 @@ describe('the state database', () => {
     const sqlite = await loadSqlite()
     try {
       for (let start = 0; start < 3; start++) {
-        const database = Database.open(folder, sqlite)._unsafeUnwrap()
-        // As before the upgrade that adds these.
-        database.run('drop table looks')
-        for (const name of ['parts', 'trace', 'problem', 'checksum'])
-          database.run(`alter table backups drop column ${name}`)
-        database.run('alter table steps drop column phases')
-        for (const what of [
-          'index outbox_by_subject',
-          'table subjects',
-          'table mutes',
-          'table guests',
-          'table daemons',
-          'table trials',
-          'table templates',
-        ])
-          database.run(`drop ${what}`)
-        for (const name of ['phase', 'cause', 'subject', 'seen', 'is_doubtful'])
-          database.run(`alter table outbox drop column ${name}`)
-        database.run('drop table health')
-        database.run('create table health (id, name, state, since, checked_at, count, problem, cause, response_ms)')
-        database.get('pragma user_version = 7')
-        database.close()
+        // Each start finds the old database, and the copy that the previous upgrade saved.
+        fs.rmSync(path.join(folder, 'autopilot.db'), {force: true})
+        const old = new sqlite!.DatabaseSync(path.join(folder, 'autopilot.db'))
+        old.exec(fs.readFileSync('test/fixtures/state-version-8.sql', 'utf8'))
+        old.close()
+        Database.open(folder, sqlite)._unsafeUnwrap().close()
       }
     } finally {
       fs.rmSync(folder, {recursive: true, maxRetries: 10})
@@ -90,7 +75,7 @@ describe('the state database', () => {
     const open = (onUnwritable?: (problem: string) => void) =>
       Database.open(folder, sqlite, onUnwritable)._unsafeUnwrap()
     const add = (database: Database, name: string): number =>
-      database.run('insert into roots values (?, ?)', name, name.repeat(9000))
+      database.run('insert into roots values (?, ?)', name, name.repeat(200_000))
     const waiting = (database: Database) => database.get('select count(*) as messages from outbox')?.['messages']
     const roots = (database: Database) => database.all('select path from roots').map((row) => row['path'])
     try {
@@ -105,7 +90,7 @@ describe('the state database', () => {
       expect([roots(database), database.isTemporary]).to.deep.equal([['a', 'b', 'c'], true])
       // It would be sent again from the disk.
       expect(waiting(database)).to.equal(0)
-      expect(problems).to.deep.equal(['database or disk is full'])
+      expect(problems).to.deep.equal([`cannot use ${folder}/autopilot.db: database or disk is full`])
       database.close()
       const later = open()
       expect([roots(later), waiting(later), later.isTemporary]).to.deep.equal([['a'], 1, false])
@@ -114,6 +99,143 @@ describe('the state database', () => {
       later.close()
     } finally {
       fs.rmSync(folder, {recursive: true, maxRetries: 10})
+    }
+  })
+})
+
+describe('the fallback of the state database', () => {
+  let folder: string
+  let file: string
+  let problems: string[]
+  let opened: {close(): void}[]
+
+  beforeEach(async () => {
+    folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-database-'))
+    file = path.join(folder, 'autopilot.db')
+    problems = []
+    opened = []
+    const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
+    stateOf(database).setRootId('/mnt', 'disk')
+    database.close()
+  })
+  afterEach(() => {
+    for (const connection of opened) connection.close()
+    fs.rmSync(folder, {recursive: true, maxRetries: 10})
+  })
+
+  const stateOf = (database: Database): AutopilotState => new AutopilotState(database, Date.now, process.pid)
+
+  async function open(hasFallback = true): Promise<Database> {
+    const onFallback = hasFallback ? (problem: string) => void problems.push(problem) : undefined
+    const database = Database.open(folder, await loadSqlite(), onFallback)._unsafeUnwrap()
+    opened.push(database)
+    return database
+  }
+
+  async function tamper(sql: string): Promise<void> {
+    const sqlite = new (await loadSqlite())!.DatabaseSync(file)
+    sqlite.exec(sql)
+    sqlite.close()
+  }
+
+  function recordRun(state: AutopilotState): void {
+    state.addRun('run', 'backup', ['photos'])
+    expect(state.startStep('run', 'photos').isOk()).to.equal(true)
+    state.endStep('run', 'photos', 'ok', {})
+    expect(state.runs(1)[0]).to.include({id: 'run', ok: 1})
+  }
+
+  for (const [fault, sql] of Object.entries({
+    'a newer version': 'alter table roots add column future text; pragma user_version = 999',
+    'a missing table': 'drop table locks',
+    'a missing column': 'alter table steps drop column ended_at',
+    'an upgrade that fails': 'pragma user_version = 3',
+    'a write that is refused': "create trigger refuse before update on steps begin select raise(abort, 'no'); end",
+  })) {
+    it(`records a run in memory after ${fault}, with the readable rows and one warning`, async () => {
+      await tamper(sql)
+      const state = stateOf(await open())
+      recordRun(state)
+      expect([state.isTemporary, state.rootId('/mnt'), problems.length]).to.deep.equal([true, 'disk', 1])
+    })
+  }
+
+  it('never changes the file of a newer version', async () => {
+    for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name))
+    await tamper('create table future (id); pragma user_version = 999')
+    const before = fs.readFileSync(file)
+    const state = stateOf(await open())
+    recordRun(state)
+    state.reconnect()
+    expect(state.outage).to.contain('newer version')
+    expect(Database.open(folder, await loadSqlite())._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect([fs.readFileSync(file).equals(before), fs.readdirSync(folder)]).to.deep.equal([true, ['autopilot.db']])
+  })
+
+  it('starts with an empty database if the file cannot be read', async () => {
+    fs.rmSync(file)
+    fs.mkdirSync(file)
+    recordRun(stateOf(await open()))
+    expect(problems).to.have.length(1)
+  })
+
+  it('continues with an empty database if a copied row makes a statement fail', async () => {
+    const database = await open()
+    expect(database.all("select json_extract(id, '$.a') from roots")).to.deep.equal([])
+    recordRun(stateOf(database))
+    expect(problems).to.have.length(1)
+    expect(() => database.get('select * from nowhere')).to.throw('no such table')
+  })
+
+  it('stops using a database that another connection keeps locked', async () => {
+    const [database, other] = [await open(), await open(false)]
+    database.get('pragma busy_timeout = 0')
+    other.transaction(() => recordRun(stateOf(database)))
+    expect(problems).to.deep.equal([`cannot use ${file}: database is locked`])
+  })
+
+  it('stays on disk if the code in a transaction throws', async () => {
+    const database = await open()
+    expect(() => database.transaction(() => JSON.parse('{'))).to.throw(SyntaxError)
+    expect(database.isTemporary).to.equal(false)
+  })
+
+  it('skips JSON that cannot be parsed, without leaving the file', async () => {
+    const state = stateOf(await open())
+    state.addRun('run', 'restore', ['photos'])
+    state.startStep('run', 'photos')._unsafeUnwrap()
+    await tamper(`update steps set result = '{x', phases = '{x';
+      insert into updates values ('photos', '{x', 0); insert into guests values ('lab', 'db', '{x');
+      insert into templates values ('lab', '5'); insert into subjects values ('health db', 'lab', 'db', '{x', 0)`)
+    state.addPhase('run', 'photos', 'reading')
+    expect(state.steps('run')[0]?.phases).to.have.length(1)
+    const lists = [state.updates().get('photos'), state.guests('lab'), state.templates('lab'), [...state.updating()]]
+    expect([...lists, state.messages.open('health'), problems].flat()).to.deep.equal([])
+  })
+
+  it('returns to the file with its runs and locks, and keeps what others wrote in the meantime', async () => {
+    const database = await open()
+    const [state, other] = [stateOf(database), stateOf(await open(false))]
+    state.addRun('first', 'backup', ['web', 'db'])
+    state.startStep('first', 'web')._unsafeUnwrap()
+    database.get('pragma query_only = on')
+    state.endStep('first', 'web', 'ok', {})
+    state.addRun('second', 'backup', ['photos'])
+    state.startStep('second', 'photos')._unsafeUnwrap()
+    other.setRootId('/mnt', 'new disk')
+    other.lock('third', 'dns')._unsafeUnwrap()
+
+    other.transaction(() => state.reconnect())
+    expect(state.isTemporary, 'while the file is locked').to.equal(true)
+    state.reconnect()
+    expect(state.isTemporary).to.equal(false)
+    for (const view of [state, other]) {
+      expect(Object.fromEntries(view.busy())).to.deep.equal({dns: 'third', photos: 'second'})
+      expect(view.steps('first').map((step) => `${step.service} ${step.state}`)).to.deep.equal([
+        'web done',
+        'db planned',
+      ])
+      expect(view.rootId('/mnt')).to.equal('new disk')
     }
   })
 })

@@ -57,15 +57,20 @@ describe('what a channel says', () => {
     expect(said[1]).to.equal(`240 lasts: for 4h; refuses connections; Since minute 0.; ${SEE}`)
   })
 
-  it('is each failed backup, but not the same reason twice in the cooldown, and that one was made', () => {
+  it('a failed backup is reported once for each reason, and again when a backup succeeds', () => {
     const other: [NotificationEvent, string] = ['backup_failed', 'no answer']
     const made: [NotificationEvent, string] = ['backup_success', '3 GiB']
     expect(story({0: failed, 5: failed, 10: other, 1440: failed, 1500: made}, 2000)).to.deep.equal([
       `0 begins: the disk is full; Since minute 0.; ${SEE}`,
       `60 begins: no answer; Since minute 0.; ${SEE}`,
-      `1440 begins: the disk is full; Since minute 0.; ${SEE}`,
       '1500 ends: 3 GiB; Before, since minute 0: the disk is full',
     ])
+  })
+
+  it('a backup that fails every night for the same reason is reported once a week', () => {
+    const nights = Array.from({length: 9}, (_, night) => [night * 1440, ['backup_failed', `cannot write ${night}.tar`]])
+    const said = story(Object.fromEntries(nights), 9 * 1440)
+    expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
   })
 
   it('is only that something was down, if that was over before the channel worked', () => {

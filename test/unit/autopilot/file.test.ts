@@ -37,7 +37,7 @@ describe('the autopilot file', () => {
     )
   }
 
-  for (const name of fs.readdirSync(SAMPLES)) {
+  for (const name of fs.readdirSync(SAMPLES).filter((entry) => entry.endsWith('.yaml'))) {
     it(`${name}, as people have it, loads unchanged`, async () => {
       expect((await load(fs.readFileSync(path.join(SAMPLES, name), 'utf8'))).isOk()).to.equal(true)
     })
@@ -307,6 +307,13 @@ services:
     ])
   })
 
+  it('does not count the backup_paths of a libvirt VM as backed up', async () => {
+    const {services} = (
+      await load('services: [{name: nas, type: libvirt, backup_paths: [/tank/vms/]}]')
+    )._unsafeUnwrap()
+    expect(services[0]).to.deep.include({paths: [], restorePaths: ['/tank/vms']})
+  })
+
   it('resolves paths, which tar would restore elsewhere otherwise', async () => {
     const {services} = (
       await load('services: [{name: a, type: generic, backup_paths: [/srv/a/../b/, //srv//c, /]}]')
@@ -359,7 +366,7 @@ services:
   it('keeps the names of the events, which files have', () => {
     const problems = Object.entries(EVENTS).filter(([, {problem}]) => problem)
     expect(problems.map(([name]) => name).join(' ')).to.equal(
-      'backup_failed backup_stale copies_kept update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
+      'backup_failed backup_stale backup_notice copies_kept update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
     )
     const others = ['backup_success', 'update_available', 'update_success', 'restore_test_success']
     expect(Object.keys(EVENTS)).to.have.members([...problems.map(([name]) => name), ...others])

@@ -1,233 +1,315 @@
 import {expect} from 'chai'
 import {errAsync, ok, okAsync} from 'neverthrow'
-import type {ServiceBackup} from '../../../src/autopilot/settings/run.js'
-import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import type {Receipt} from '../../../src/autopilot/catalog/records.js'
+import {proxmoxStorage} from '../../../src/autopilot/destinations/proxmox-storage/destination.js'
+import {guestCapturer} from '../../../src/autopilot/hypervisors/proxmox/capture.js'
+import {componentsOf} from '../../../src/autopilot/hypervisors/proxmox/left-out-disks.js'
+import type {DestinationSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {primaryTarget} from '../../../src/autopilot/settings/target.js'
 import type {Backup} from '../../../src/domain/backup/backup.js'
 import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {ClusterNode} from '../../../src/domain/node/node.js'
 import {AccessRepository} from '../../../src/repositories/access/access.js'
+import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
-import {GuestBackups} from '../../../src/autopilot/backup/guests.js'
+import {BackupRepository} from '../../../src/repositories/storage/backups.js'
+import {StorageRepository} from '../../../src/repositories/storage/storages.js'
 import {BackupChangeService} from '../../../src/services/backup/change.js'
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
 import {BackupRunService} from '../../../src/services/backup/run.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {TaskService} from '../../../src/services/task/tasks.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {copyDestination, GUEST, guestService} from '../../helpers/autopilot/storage-lab.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
-import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 
 const guest: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
-const db: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: [], storage: 'nas'}
+const db = guestService('db', 'vm', {storage: 'nas'})
 const RUN = '20260131-033000-abcd'
-const volume = (id: string, more: Partial<Backup> = {}): Backup => ({
-  ...{volume: id, time: '2026-01-31T03:30:00.000Z', sizeBytes: 10, protected: false, notes: `db (homelab ${RUN} db)`},
-  ...{storage: 'nas', node: 'a', shared: true},
-  ...more,
-})
-const known = (id: string): ServiceBackup => ({id, service: 'db', run: RUN, time: 0, sizeBytes: 10})
 
-function setUp(options: {readonly pools?: object; readonly config?: object} = {}) {
-  const pve = new StubPve()
-  pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [guest]}))
-  const stored: Backup[] = []
-  pve.stub(BackupInventoryService).list.callsFake(() => okAsync({backups: stored, unseen: []} as never))
-  const permissions = options.pools ?? {'/storage/nas': {'Datastore.Allocate': 1}}
-  pve.stub(GuestRepository).config.callsFake(() => okAsync((options.config ?? {}) as never))
-  pve.stub(AccessRepository).permissions.callsFake(() => okAsync(permissions as never))
-  const runs = pve.stub(BackupRunService)
-  const tasks = pve.stub(TaskService)
-  const changes = pve.stub(BackupChangeService)
-  const store = new GuestBackups(pve, DEFAULTS.backup, () => ({deadline: 1e9}))
-  return {changes, pve, runs, store, stored, tasks}
+function volume(id: string, more: Partial<Backup> = {}): Backup {
+  return {
+    volume: id,
+    time: '2026-01-31T03:30:00.000Z',
+    sizeBytes: 10,
+    protected: false,
+    notes: `db (homelab ${RUN} db)`,
+    storage: 'nas',
+    node: 'a',
+    shared: true,
+    ...more,
+  }
 }
 
-const OPTIONS = {run: RUN, accept: false}
+function receipt(id: string): Receipt {
+  return {id, run: RUN, time: 0, sizeBytes: 10}
+}
 
-describe('backups of guests', () => {
-  it('are made until there is one of this run, but not for ever', async () => {
-    const {runs, store, stored} = setUp()
-    runs.run.callsFake(async () => {
-      if (runs.run.callCount === 2) stored.push(volume('nas:backup/new'))
-      return ok({} as never)
-    })
-    const made = (await store.make(db, OPTIONS))._unsafeUnwrap()
-    expect(made).to.deep.equal({
-      ...{id: 'nas:backup/new', service: 'db', run: RUN, time: Date.UTC(2026, 0, 31, 3, 30), sizeBytes: 10},
-    })
-    expect(runs.run.callCount).to.equal(2)
-    expect(runs.run.firstCall.args[1]).to.include({storage: 'nas', mode: 'snapshot', remove: false})
-    stored.length = 0
-    runs.run.resetHistory()
-    runs.run.callsFake(async () => ok({} as never))
-    expect((await store.make(db, OPTIONS))._unsafeUnwrapErr()).to.include({kind: 'task-failed'})
-    expect(runs.run.callCount).to.equal(3)
+interface Scenario {
+  readonly permissions?: object
+  readonly definition?: object
+  readonly copy?: DestinationSettings
+}
+
+async function setUp({copy, definition, permissions = {'/storage/nas': {'Datastore.Allocate': 1}}}: Scenario = {}) {
+  const pve = new StubPve()
+  const stored: Backup[] = []
+  pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [guest]}))
+  pve.stub(BackupInventoryService).list.callsFake(() => okAsync({backups: stored, unseen: []}))
+  pve.stub(AccessRepository).permissions.returns(okAsync(permissions as never))
+  pve
+    .stub(StorageRepository)
+    .list.returns(okAsync([{storage: 'nas', type: 'nfs', options: {}, ...definition}] as never))
+  const vzdump = pve.stub(BackupRunService).run
+  vzdump.callsFake(async () => {
+    stored.push(volume('nas:backup/new'))
+    return ok({} as never)
   })
-
-  it('wait for the node of the guest, also when the cluster has forgotten its name', async () => {
-    const {pve, runs, store} = setUp()
-    const {name: _, ...nameless} = guest
-    for (const one of [guest, nameless]) {
-      const guests: Guest[] = [{...one, status: 'unknown'}]
-      const nodes: ClusterNode[] = [{node: 'a', status: 'offline'}]
-      const resources = okAsync({nodes, storages: [], guests})
-      pve.stub(Inventory).resources.returns(resources)
-      pve.stub(Inventory).current.returns(resources)
-      pve.stub(Inventory).status.returns(okAsync({members: []}))
-      const failed = (await store.make(db, OPTIONS))._unsafeUnwrapErr()
-      expect(failed).to.deep.include({kind: 'node-offline', message: 'node a is offline', details: {node: 'a'}})
-      const cluster = {name: 'lab', quorate: false, nodeCount: 3, configVersion: 1}
-      pve.stub(Inventory).status.returns(okAsync({members: [], cluster}))
-      expect((await store.make(db, OPTIONS))._unsafeUnwrapErr().kind).to.equal('no-quorum')
-    }
-
-    expect(runs.run.callCount).to.equal(0)
+  const autopilot = new StubAutopilot({
+    connect: async () => ok(pve),
+    state: {runs: () => [{id: RUN}], rootId: () => undefined},
   })
+  const target = copy === undefined ? primaryTarget(DEFAULTS, db) : {name: 'db@copy', service: db, destination: copy}
+  const destination = (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()
+  const tasks: string[] = []
+  const store = () =>
+    destination
+      .begin({run: RUN, time: 0}, {isResumed: false, onTask: (task) => tasks.push(task)})
+      .andThen((upload) => upload.write(GUEST).andThen(() => upload.commit({components: [{name: 'scsi0'}]})))
+  return {autopilot, destination, pve, store, stored, tasks, vzdump}
+}
 
-  it('name the disks that Proxmox VE leaves out, and how to change that', async () => {
-    const disks = {scsi0: 'nas:vm-1-disk-0,size=8G', scsi1: 'nas:vm-1-disk-1,backup=0,size=32G'}
-    const config = {...disks, virtiofs0: 'dirid=photos'}
-    const {runs, store, stored} = setUp({config})
-    runs.run.callsFake(async () => (stored.push(volume('nas:backup/new')), ok({} as never)))
-    const {parts = []} = (await store.make(db, OPTIONS))._unsafeUnwrap()
-    expect(parts.map(({leftOut, name}) => `${name}: ${leftOut}`)).to.deep.equal([
-      'scsi1: its option backup is off',
-      'virtiofs0: it is a folder of the node; back it up as a service of type generic',
-    ])
-    expect(parts[0]!.remedy).to.match(/^homelab proxmox vm config set \d+ scsi1=nas:vm-1-disk-1,size=32G,backup=1$/)
-  })
-
-  it('name the mount points of a container that are left out', async () => {
-    const mounts = {
-      mp0: 'nas:subvol-1-disk-1,mp=/data,size=8G',
-      mp1: '/srv/photos,mp=/photos',
-      mp2: 'nas:a,mp=/b,backup=1',
-      lxc: [
-        ['lxc.cgroup2.devices.allow', 'c 226:0 rwm'],
-        ['lxc.mount.entry', '/dev/dri dev/dri none bind,optional,create=dir'],
-        ['lxc.mount.entry', '/srv/films srv/films none bind 0 0'],
-      ],
-    }
-    const {pve, runs, store, stored} = setUp({config: {rootfs: 'nas:subvol-1-disk-0,size=8G', ...mounts}})
-    pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [{...guest, type: 'lxc'}]}))
-    runs.run.callsFake(async () => (stored.push(volume('nas:backup/new')), ok({} as never)))
-    const {parts = []} = (await store.make({...db, type: 'lxc'}, OPTIONS))._unsafeUnwrap()
-    expect(parts.map(({name}) => name)).to.deep.equal(['mp0', 'mp1', '/srv/films'])
-    expect(parts[0]!.remedy).to.contain('backup=1')
-  })
-
-  it('name mount points that are in a backup only after a restart, and detached ones', async () => {
-    const {pve, runs, store, stored} = setUp()
-    const now = {mp0: 'nas:a,mp=/a', unused0: 'nas:b'}
-    pve
-      .stub(GuestRepository)
-      .config.callsFake((_, {current = false} = {}) =>
-        okAsync((current ? now : {...now, mp0: 'nas:a,mp=/a,backup=1'}) as never),
+describe('a Proxmox storage', () => {
+  it('handles cluster guests at the primary destination, and at copy destinations with a storage or server', () => {
+    const server = {server: 'pbs', datastore: 'main'}
+    const matches = (service: ServiceSettings) =>
+      [{storage: 'usb'}, {server}, {root: '/mnt'}].map((backup) =>
+        proxmoxStorage.matches({name: '', service, destination: copyDestination('copy', backup)}),
       )
-    pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [{...guest, type: 'lxc'}]}))
-    runs.run.callsFake(async () => (stored.push(volume('nas:backup/new')), ok({} as never)))
-    const {parts = []} = (await store.make({...db, type: 'lxc'}, OPTIONS))._unsafeUnwrap()
-    expect(parts.map(({name, remedy}) => [name, remedy])).to.deep.equal([
-      ['mp0', 'homelab proxmox lxc reboot 101'],
-      ['unused0', 'homelab proxmox lxc disk attach 101 unused0 --mount /PATH'],
+    const files: ServiceSettings = {...db, type: 'generic'}
+    expect([matches(db), matches(files)]).to.deep.equal([
+      [true, true, false],
+      [false, false, false],
     ])
+    expect([db, files].map((service) => proxmoxStorage.matches(primaryTarget(DEFAULTS, service)))).to.eql([true, false])
   })
 
-  it('are not made of a guest that is another service, because of a wrong VMID', async () => {
-    const {runs, store, stored} = setUp()
-    runs.run.callsFake(
-      async () => (stored.push(volume('nas:backup/new', {notes: `db (homelab ${RUN} web)`})), ok({} as never)),
-    )
-    const make = async (others: readonly ServiceSettings[]) =>
-      store.make({...db, name: 'web', vmid: 101}, {...OPTIONS, others})
-    expect((await make([db]))._unsafeUnwrapErr().message).to.equal('VMID 101 of web is that of db, another service')
-    expect((await make([{...db, vmid: 104}])).isOk()).to.equal(true)
+  it('repeats vzdump until the run has a backup, and returns its receipt with the summary', async () => {
+    const {store, vzdump} = await setUp()
+    vzdump.onFirstCall().resolves(ok({} as never))
+    expect((await store())._unsafeUnwrap().receipt).to.deep.equal({
+      id: 'nas:backup/new',
+      run: RUN,
+      time: Date.UTC(2026, 0, 31, 3, 30),
+      sizeBytes: 10,
+      components: [{name: 'scsi0'}],
+    })
+    expect(vzdump.callCount).to.equal(2)
+    expect(vzdump.firstCall.args[1]).to.include({storage: 'nas', mode: 'snapshot', remove: false})
   })
 
-  it('go to the storage of a copy, not again to that of the service', async () => {
-    const {pve, runs} = setUp()
-    const copies = new GuestBackups(pve, {...DEFAULTS.backup, storage: 'usb'}, () => ({deadline: 1e9}), true)
-    runs.run.callsFake(async () => ok({} as never))
-    await copies.make(db, OPTIONS)
-    expect(runs.run.firstCall.args[1]).to.include({storage: 'usb'})
+  it('does not trust a second backup of the guest with the note of a known one', async () => {
+    const {destination, pve, stored} = await setUp()
+    pve.stub(BackupRepository).config.returns(okAsync('smbios1: uuid=1234\n'))
+    stored.push(volume('nas:backup/forged'), volume('nas:backup/real'))
+    const {replicas} = (await destination.list({known: [receipt('nas:backup/real')]}))._unsafeUnwrap()
+    expect(replicas.map(({isAuthentic}) => isAuthentic)).to.deep.equal([false, true])
   })
 
-  it('leave it to the storage how many are kept if this login may not decide that', async () => {
-    for (const pools of [{'/storage/nas': {'Datastore.AllocateSpace': 1}}, {}]) {
-      const {runs, store, stored} = setUp({pools})
-      runs.run.callsFake(async () => (stored.push(volume('nas:backup/new')), ok({} as never)))
-      await store.make(db, OPTIONS)
-      expect(runs.run.firstCall.args[1]).not.to.have.property('remove')
+  it('gives up after three vzdump attempts without a backup', async () => {
+    const {store, vzdump} = await setUp()
+    vzdump.callsFake(async () => ok({} as never))
+    expect((await store())._unsafeUnwrapErr().kind).to.equal('task-failed')
+    expect(vzdump.callCount).to.equal(3)
+  })
+
+  it("writes a copy to the storage of its destination, not to the service's storage", async () => {
+    const {store, vzdump} = await setUp({copy: copyDestination('copy', {storage: 'usb'})})
+    await store()
+    expect(vzdump.firstCall.args[1]).to.include({storage: 'usb'})
+  })
+
+  it('leaves pruning to the storage if the login lacks Datastore.Allocate', async () => {
+    for (const permissions of [{'/storage/nas': {'Datastore.AllocateSpace': 1}}, {}]) {
+      const {destination, store, vzdump} = await setUp({permissions})
+      await store()
+      expect(vzdump.firstCall.args[1]).not.to.have.property('remove')
+      expect((await destination.list({known: []}))._unsafeUnwrap().prunesItself).to.equal(true)
     }
   })
 
-  it('wait for a backup that runs, and not for one that has ended', async () => {
-    const {pve, store, stored, tasks} = setUp()
-    const seen: (string | undefined)[] = []
+  for (const [definition, prunesItself] of [
+    [{type: 'pbs'}, true],
+    [{options: {'prune-backups': 'keep-last=3'}}, true],
+    [{options: {maxfiles: 2}}, true],
+    [{options: {'prune-backups': 'keep-all=1', maxfiles: 0}}, undefined],
+    [{}, undefined],
+  ] as const) {
+    it(`says that a storage with ${JSON.stringify(definition)} ${prunesItself ? 'prunes' : 'keeps'} backups`, async () => {
+      const {destination} = await setUp({definition})
+      expect((await destination.list({known: []}))._unsafeUnwrap().prunesItself).to.equal(prunesItself)
+    })
+  }
+
+  it('waits for a running vzdump of the same run instead of starting another', async () => {
+    const {pve, store, stored, tasks, vzdump} = await setUp()
     const task = (upid: string, state: string) => ({upid, state, node: 'a'}) as never
     pve.stub(TaskRepository).list.callsFake(() => okAsync([task('old', 'ok'), task('running', 'running')]))
-    tasks.wait.callsFake((upid, _title, {onTask}) => {
+    pve.stub(TaskService).wait.callsFake((upid, _title, {onTask}) => {
       onTask?.(upid)
       onTask?.(undefined)
       stored.push(volume('nas:backup/new'))
       return okAsync({} as never)
     })
-    const made = await store.make(db, {...OPTIONS, onTask: (upid) => void seen.push(upid)})
-    expect([made.isOk(), seen]).to.deep.equal([true, ['running']])
+    expect([(await store()).isOk(), tasks, vzdump.callCount]).to.deep.equal([true, ['running'], 0])
   })
 
-  it('count only if they have our mark for this service, not for a deleted guest with the same VMID, and are complete', async () => {
-    const {store, stored} = setUp()
+  it("lists only complete backups with the service's mark", async () => {
+    const {destination, stored} = await setUp()
     stored.push(
-      volume('nas:backup/mine', {protected: true}),
-      volume('nas:backup/other', {notes: 'by hand'}),
+      volume('nas:backup/mine', {protected: true, verified: false}),
+      volume('nas:backup/manual', {notes: 'by hand'}),
       volume('nas:backup/incomplete', {sizeBytes: 1}),
-      volume('nas:backup/deleted', {notes: `photos (homelab ${RUN} photos)`}),
+      volume('nas:backup/photos', {notes: `photos (homelab ${RUN} photos)`}),
     )
-    const listed = (await store.list(db))._unsafeUnwrap()
-    expect(listed.map((one) => [one.id, one.protected])).to.deep.equal([['nas:backup/mine', true]])
+    const {replicas} = (await destination.list({known: []}))._unsafeUnwrap()
+    expect(replicas.map(({receipt: {id}}) => id)).to.deep.equal(['nas:backup/mine'])
+    expect(replicas[0]).to.deep.include({
+      isProtected: true,
+      isVerified: true,
+      damage: {message: 'backup nas:backup/mine failed its verification on the backup server'},
+    })
   })
 
-  it('are damaged if they are gone, have another size, or failed their verification', async () => {
-    const {store, stored} = setUp()
-    stored.push(volume('fine', {verified: true}), volume('bad', {verified: false}), volume('short', {sizeBytes: 9}), {
-      ...volume('unknown'),
-      sizeBytes: undefined,
-    } as unknown as Backup)
-    const problems = await Promise.all(
-      ['fine', 'bad', 'short', 'unknown', 'gone'].map(async (id) =>
-        (await store.verify(db, known(id))).match(
-          () => 'ok',
-          ({message}) => message,
-        ),
+  it('distinguishes the synced copy on another backup server from a second storage for the same datastore', async () => {
+    const objectIds = []
+    for (const [storage, server] of [
+      ['nas', 'home'],
+      ['alias', 'home'],
+      ['remote', 'office'],
+    ] as const) {
+      const definition = {storage, type: 'pbs', options: {server, datastore: 'main'}}
+      const {destination, stored} = await setUp({definition, copy: copyDestination('copy', {storage})})
+      stored.push(volume(`${storage}:backup/vm/101/2026-01-31T03:30:00Z`, {storage}))
+      objectIds.push((await destination.list({known: []}))._unsafeUnwrap().replicas[0]!.objectId)
+    }
+
+    expect(objectIds[0]).to.equal(objectIds[1]).and.not.to.equal(objectIds[2])
+  })
+
+  it('offers a backup on a backup server only natively', async () => {
+    const {destination, stored} = await setUp()
+    const id = 'nas:backup/ct/101/2026-01-31T03:30:00Z'
+    stored.push(volume(id))
+    const payload = (await destination.get(receipt(id), () => {}))._unsafeUnwrap()
+    expect(payload).to.have.keys('native', 'describeOriginal')
+    expect((await destination.files(receipt(id)))._unsafeUnwrapErr().kind).to.equal('not-supported')
+  })
+
+  it('reports damage if a backup is gone, has another size, or failed its verification', async () => {
+    const {destination, stored} = await setUp()
+    const {sizeBytes: _, ...sizeless} = volume('sizeless')
+    stored.push(volume('fine'), volume('bad', {verified: false}), volume('short', {sizeBytes: 9}), sizeless)
+    const results = await Promise.all(
+      ['fine', 'bad', 'short', 'sizeless', 'gone'].map((id) =>
+        destination.verify(receipt(id), 'full').unwrapOr(undefined),
       ),
     )
-    expect(problems).to.deep.equal([
-      'ok',
-      'backup bad failed its verification on the backup server',
-      'backup short has another size than when it was made',
-      'ok',
-      'backup gone does not exist any more',
+    expect(results).to.deep.equal([
+      {kind: 'read', sizeBytes: 10},
+      {kind: 'damaged', message: 'backup bad failed its verification on the backup server'},
+      {kind: 'damaged', message: 'backup short has 9 bytes instead of 10'},
+      {kind: 'read', sizeBytes: 10},
+      {kind: 'damaged', message: 'backup gone does not exist any more'},
     ])
-    const isReplaced = async (time: number) =>
-      (await store.verify(db, {...known('gone'), time}))._unsafeUnwrapErr().details?.['isReplaced']
-    expect(await Promise.all([0, Date.UTC(2027, 0)].map(isReplaced))).to.deep.equal([true, false])
   })
 
-  it('are deleted one after the other until that fails; what is gone already is fine', async () => {
-    const {changes, store, stored} = setUp()
-    stored.push(...['a', 'b', 'c', 'd'].map((id) => volume(id)))
-    const kinds = {a: 'not-found', b: 'permission'} as const
-    const asked: string[] = []
-    changes.delete.callsFake(({volume: id}) => {
-      asked.push(id)
-      const kind = kinds[id as 'a']
-      return kind === undefined ? okAsync({} as never) : errAsync(failure(kind, id))
+  it('deletes backups until one fails, and ignores those that are already gone', async () => {
+    const {destination, pve, stored} = await setUp()
+    stored.push(...['vanishing', 'denied', 'c', 'd'].map((id) => volume(id)))
+    const requested: string[] = []
+    pve.stub(BackupChangeService).delete.callsFake(({volume: id}) => {
+      requested.push(id)
+      if (id === 'vanishing') return errAsync(failure('not-found', id))
+      return id === 'denied' ? errAsync(failure('permission', id)) : okAsync({} as never)
     })
-    expect((await store.delete(db, ['a', 'c'].map(known))).isOk()).to.equal(true)
-    expect(asked).to.deep.equal(['a', 'c'])
-    expect((await store.delete(db, ['b', 'd'].map(known)))._unsafeUnwrapErr().kind).to.equal('permission')
-    expect(asked).to.deep.equal(['a', 'c', 'b'])
+    expect((await destination.delete(['gone', 'vanishing', 'c'].map(receipt))).isOk()).to.equal(true)
+    expect((await destination.delete(['denied', 'd'].map(receipt)))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(requested).to.deep.equal(['vanishing', 'c', 'denied'])
+  })
+})
+
+describe('capturing a guest', () => {
+  async function components(type: Guest['type'], current: object, pending = current) {
+    const pve = new StubPve()
+    pve.stub(GuestRepository).config.callsFake((_, options) => okAsync((options?.current ? current : pending) as never))
+    return (await componentsOf(pve, {...guest, type}))._unsafeUnwrap()
+  }
+
+  it("fails as offline while the guest's node is down, even after the cluster has forgotten the guest's name", async () => {
+    const {autopilot, pve} = await setUp()
+    const {name: _, ...nameless} = guest
+    const check = async () => (await guestCapturer(db, autopilot).check())._unsafeUnwrapErr()
+    for (const listed of [guest, nameless]) {
+      const guests: Guest[] = [{...listed, status: 'unknown'}]
+      const nodes: ClusterNode[] = [{node: 'a', status: 'offline'}]
+      pve.stub(Inventory).resources.returns(okAsync({nodes, storages: [], guests}))
+      pve.stub(Inventory).current.returns(okAsync({nodes, storages: [], guests}))
+      pve.stub(Inventory).status.returns(okAsync({members: []}))
+      expect(await check()).to.deep.include({kind: 'node-offline', message: 'node a is offline', details: {node: 'a'}})
+      const cluster = {name: 'lab', quorate: false, nodeCount: 3, configVersion: 1}
+      pve.stub(Inventory).status.returns(okAsync({members: [], cluster}))
+      expect((await check()).kind).to.equal('no-quorum')
+    }
+  })
+
+  it('names the included and excluded disks of a VM, but no CD-ROM drive', async () => {
+    const config = {
+      scsi0: 'nas:vm-1-disk-0,size=8G',
+      scsi1: 'nas:vm-1-disk-1,backup=0,size=32G',
+      ide2: 'none,media=cdrom',
+      virtiofs0: 'dirid=photos',
+    }
+    expect(await components('qemu', config)).to.deep.equal([
+      {name: 'scsi0'},
+      {
+        name: 'scsi1',
+        leftOut: 'its option backup is off',
+        remedy: 'homelab proxmox vm config set 101 scsi1=nas:vm-1-disk-1,size=32G,backup=1',
+      },
+      {name: 'virtiofs0', leftOut: 'it is a folder of the node; back it up as a service of type generic'},
+    ])
+  })
+
+  it('names the included and excluded mount points of a container', async () => {
+    const found = await components('lxc', {
+      rootfs: 'nas:subvol-1-disk-0,size=8G',
+      mp0: 'nas:subvol-1-disk-1,mp=/data,size=8G',
+      mp1: '/srv/photos,mp=/photos',
+      mp2: 'nas:a,mp=/b,backup=1',
+      lxc: [
+        ['lxc.mount.entry', '/dev/dri dev/dri none bind,optional,create=dir'],
+        ['lxc.mount.entry', '/srv/films srv/films none bind 0 0'],
+      ],
+    })
+    expect(found.map(({leftOut, name}) => (leftOut === undefined ? name : `-${name}`))).to.deep.equal([
+      '-mp0',
+      '-mp1',
+      'mp2',
+      'rootfs',
+      '-/srv/films',
+    ])
+    expect(found[0]!.remedy).to.contain('backup=1')
+  })
+
+  it('suggests a restart for a pending backup option, and attaching a detached disk', async () => {
+    const current = {mp0: 'nas:a,mp=/a', unused0: 'nas:b'}
+    const found = await components('lxc', current, {...current, mp0: 'nas:a,mp=/a,backup=1'})
+    expect(found.map(({name, remedy}) => [name, remedy])).to.deep.equal([
+      ['mp0', 'homelab proxmox lxc reboot 101'],
+      ['unused0', 'homelab proxmox lxc disk attach 101 unused0 --mount /PATH'],
+    ])
   })
 })

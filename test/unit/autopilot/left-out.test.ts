@@ -1,26 +1,25 @@
 import {expect} from 'chai'
-import {ok} from 'neverthrow'
+import {ok, okAsync} from 'neverthrow'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import type {Plugin} from '../../../src/autopilot/programs/plugin.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {withInnerParts} from '../../../src/autopilot/services/inner-parts.js'
-import {filesOf, SERVICES} from '../../../src/autopilot/services/list.js'
-import type {ServiceBackup} from '../../../src/autopilot/settings/run.js'
+import {kindOf, SERVICES} from '../../../src/autopilot/services/list.js'
+import type {Component} from '../../../src/autopilot/settings/component.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {fileCapturer} from '../../../src/autopilot/sources/capture.js'
+import {captureFiles, fileService, RUN} from '../../helpers/file-capture.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 
-describe('a part that cannot be backed up', () => {
+describe('a component that cannot be backed up', () => {
   let folder: string
   const at = (name: string): string => path.join(folder, name)
   const program = (name: string, script: string): string => {
     fs.writeFileSync(at(name), `#!/bin/sh\n${script}\n`, {mode: 0o755})
     return at(name)
   }
-  const service = (more: Partial<ServiceSettings>): ServiceSettings => ({
-    ...{name: 'one', type: 'generic', backup: true, paths: [], exclude: []},
-    ...more,
-  })
+  const service = (more: Partial<ServiceSettings>): ServiceSettings => fileService([], {name: 'app', ...more})
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-left-out-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
@@ -31,7 +30,7 @@ describe('a part that cannot be backed up', () => {
     const machine = service({type: 'libvirt', domain: 'nas'})
     const paths = async (...disks: readonly string[]) => {
       fs.writeFileSync(at('disks'), disks.map((disk, index) => `${disk.replace(' ', ` disk vd${index} `)}\n`).join(''))
-      return filesOf(machine).paths(machine, programs)
+      return kindOf(machine).layout!.paths(machine, programs)
     }
     fs.writeFileSync(at('a.qcow2'), '')
     expect((await paths(`file ${at('a.qcow2')}`))._unsafeUnwrap()).to.include(at('a.qcow2'))
@@ -42,15 +41,36 @@ describe('a part that cannot be backed up', () => {
   it('is a volume that a Compose project does not use any more, although it has data', async () => {
     for (const name of ['project', 'old', 'new', 'pruned']) fs.mkdirSync(at(name))
     fs.writeFileSync(at('old/table'), 'rows')
-    const parts = ['project', 'old', 'pruned'].map((name) => ({name: at(name), files: 1, sizeBytes: 4}))
-    const earlier = [{parts} as unknown as ServiceBackup]
-    const programs = new Programs(process.env)
-    const leftOut = async (more: Partial<ServiceSettings>) => {
-      const found = await withInnerParts(service(more), [at('project'), at('new')], programs, {earlier})
-      return found._unsafeUnwrap().leftOut?.map(({name}) => name)
+    const components = ['project', 'old', 'pruned'].map((name) => ({name: at(name), files: 1, sizeBytes: 4}))
+    const paths = [at('project'), at('new')]
+    const capture = async (settings: ServiceSettings, previous: readonly Component[]) => {
+      const state = {runs: () => []}
+      const autopilot = new StubAutopilot({programs: new Programs(process.env), state})
+      const earlier = [{id: RUN, run: RUN, time: 0, sizeBytes: 12, components: previous}]
+      const capturer = fileCapturer(settings, {paths: async () => ok(paths)}, autopilot)
+      const captured = await capturer.capture({run: RUN, earlier}, () => okAsync())
+      return captured._unsafeUnwrap().components.filter(({leftOut}) => leftOut !== undefined)
     }
-    expect(await leftOut({type: 'docker', compose: at('project')})).to.deep.equal([at('old')])
-    expect(await leftOut({paths: [at('project'), at('new')]})).to.deep.equal([])
+    const project = service({type: 'docker', compose: at('project')})
+    const leftOut = await capture(project, components)
+    expect(leftOut.map(({name}) => name)).to.deep.equal([at('old')])
+    expect(await capture(project, leftOut)).to.deep.equal(leftOut)
+    expect(await capture(service({paths}), components)).to.deep.equal([])
+  })
+
+  it('is an entry that a plugin no longer writes, unless it is dated, unused or excluded', async () => {
+    const script = `cd "$(sed 's/.*"directory":"\\([^"]*\\)".*/\\1/')" || exit
+      mkdir empty files; touch db.sql export-2026-01-31.json files/a scratch.tmp; echo '{}'`
+    const plugin = {name: 'notes', timeoutMs: 10_000, options: {}, find: () => ok(program('plugin', script))}
+    const notes = service({type: 'plugin', plugin: plugin as unknown as Plugin, exclude: ['*.tmp']})
+    const {components} = await captureFiles(notes)
+    expect(components.map(({mayBeEmpty = false, name}) => [name, mayBeEmpty])).to.have.deep.members([
+      ['/db.sql', false],
+      ['/empty', true],
+      ['/export-2026-01-31.json', true],
+      ['/files', false],
+    ])
+    expect(fs.existsSync(`/var/tmp/homelab-${RUN}-${notes.name}`)).to.equal(false)
   })
 
   it('is everything if a plugin succeeds without writing a file', async () => {
@@ -58,18 +78,18 @@ describe('a part that cannot be backed up', () => {
     const plugin = {name: 'notes', timeoutMs: 10_000, options: {}, find: () => ok(file)} as unknown as Plugin
     const notes = service({type: 'plugin', plugin})
     fs.mkdirSync(at('files'))
-    const written = await filesOf(notes).write!(notes, at('files'), new Programs(process.env))
-    expect(written._unsafeUnwrapErr().message).to.equal('plugin notes wrote no files for the backup of one')
+    const written = await kindOf(notes).layout!.write!(notes, at('files'), new Programs(process.env))
+    expect(written._unsafeUnwrapErr().message).to.equal('plugin notes wrote no files for the backup of app')
   })
 })
 
 /** For each service type, the title of a test that omits a component from the backup and expects a problem. */
 const OMISSION_TESTS: Readonly<Record<string, string>> = {
-  vm: 'name the disks that Proxmox VE leaves out, and how to change that',
-  lxc: 'name the mount points of a container that are left out',
-  host: 'fail if a source is missing, and store nothing',
-  systemd: 'fail if a source is missing, and store nothing',
-  generic: 'fail if a source is missing, and store nothing',
+  vm: 'names the included and excluded disks of a VM, but no CD-ROM drive',
+  lxc: 'names the included and excluded mount points of a container',
+  host: 'fails for a path that is missing before, or after, the tree is read',
+  systemd: 'fails for a path that is missing before, or after, the tree is read',
+  generic: 'fails for a path that is missing before, or after, the tree is read',
   docker: 'consists of its folder, volumes and mounts, wherever links lead',
   libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
   plugin: 'is everything if a plugin succeeds without writing a file',

@@ -1,54 +1,63 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
 import {expect} from 'chai'
-import {err, ok, type Result} from 'neverthrow'
-import type {AutopilotSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import {failure, type Failure} from '../../../src/domain/failure.js'
-import type {Guest} from '../../../src/domain/guest.js'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
-import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
-import type {Original, TestGuests} from '../../../src/autopilot/restore-tests/guests.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
-import {BackupStores} from '../../../src/autopilot/backup/stores.js'
+import {err, errAsync, ok, okAsync, type Result} from 'neverthrow'
+import type {Async} from '../../../src/autopilot/catalog/payload.js'
+import type {FileEntry} from '../../../src/autopilot/catalog/records.js'
+import type {Baseline, RestoreRequest, Sandbox, TestGuest} from '../../../src/autopilot/catalog/restorer.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
-import {TestPlaces} from '../../../src/autopilot/restore-tests/places.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {Programs} from '../../../src/autopilot/programs/program.js'
+import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
+import type {AutopilotSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import type {Target} from '../../../src/autopilot/settings/target.js'
+import type {Database} from '../../../src/autopilot/state/database.js'
+import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import {failure, type Failure} from '../../../src/domain/failure.js'
+import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {destinationWith} from '../../helpers/stub-backups.js'
 
 const SECOND = 1000
 const db: ServiceSettings = {
-  ...{name: 'db', type: 'vm', backup: true, paths: [], exclude: []},
+  name: 'db',
+  type: 'vm',
+  backup: true,
+  paths: [],
+  exclude: [],
   restoreTest: {priority: 'normal'},
 }
 const photos: ServiceSettings = {...db, name: 'photos', type: 'generic'}
-const guestOf = (vmid: number): Guest => ({
-  ...{vmid, name: `g${vmid}`, type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []},
-})
-const broken = (text: string, details?: object): Result<never, Failure> =>
-  err(failure('task-failed', text, {...(details && {details: {...details}})}))
+const CAT: FileEntry = {path: '/cat.jpg', type: 'file', sizeBytes: 4}
+const checksumOf = (text: string): string => createHash('sha256').update(text).digest('hex')
+const broken = (text: string): Async<never> => errAsync(failure('task-failed', text))
 
-describe('tests of restores', () => {
+describe('restore tests', () => {
   let clock: FakeClock
+  let database: Database
   let state: AutopilotState
-  /** Test guests and the runs that have made them. */
+  /** The VMIDs of test guests, and the runs that created them. */
   let guests: Map<number, string>
   let did: string[]
-  let files: Result<{readonly files: number}, Failure>
-  let verified: Result<void, Failure>
+  let fileList: FileEntry[]
+  let folder: string
   let reported: string[]
   let restoreTests: Partial<AutopilotSettings['restoreTests']>
   let monitored: AutopilotSettings['monitoring']['services']
   let inside: (script: string) => Result<string, Failure>
-  let replaced: Partial<Record<keyof TestGuests, unknown>>
+  let replaced: Partial<Pick<Sandbox, 'prepare'> & TestGuest>
   let phases: string[]
-  let original: Original
+  let original: Baseline
 
   beforeEach(async () => {
     clock = new FakeClock()
-    state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
+    database = await memoryDatabase()
+    state = new AutopilotState(database, () => clock.now(), process.pid)
     guests = new Map()
     did = []
-    files = ok({files: 7})
-    verified = ok(undefined)
+    fileList = [CAT]
     reported = []
     restoreTests = {onSuccess: true}
     monitored = []
@@ -56,55 +65,60 @@ describe('tests of restores', () => {
     replaced = {}
     phases = []
     original = {failedUnits: []}
-    for (const service of ['db', 'photos'])
-      state.putBackup({id: `${service}-1`, service, run: '0', time: clock.now(), sizeBytes: 1}, 'verified')
   })
 
-  const takes = async (seconds: number, what: string): Promise<Result<undefined, Failure>> => {
+  const takes = (seconds: number, what: string): Async<void> => {
     did.push(what)
     clock.advance(seconds * SECOND)
-    return ok(undefined)
+    return okAsync()
+  }
+
+  const guestOf = (vmid: number): TestGuest => ({
+    name: `g${vmid}`,
+    label: `g${vmid} (VM ${vmid})`,
+    isolate: () => takes(1, 'isolate'),
+    start: () => takes(2, 'start'),
+    watch: () => takes(20, 'watch').map(() => 'login on the serial console'),
+    execute: (script) => okAsync().andThen(() => inside(script)),
+    delete: () => takes(0, `delete ${vmid}`).map(() => void guests.delete(vmid)),
+    ...replaced,
+  })
+
+  const sandbox: Sandbox = {
+    scope: 'cluster',
+    form: 'native',
+    list: (isSelected) => okAsync([...guests].filter(([, run]) => isSelected(run)).map(([vmid]) => guestOf(vmid))),
+    prepare: () => replaced.prepare?.() ?? okAsync(original),
+    restore(run) {
+      guests.set(900, run)
+      return takes(30, 'restore').map(() => guestOf(900))
+    },
+  }
+
+  function restoreFiles({target}: RestoreRequest): Async<void> {
+    folder = target!
+    fs.writeFileSync(path.join(folder, 'cat.jpg'), 'meow')
+    return takes(5, 'files')
+  }
+
+  class Drivers {
+    source = (service: ServiceSettings) => (service === db ? {sandbox} : {restore: restoreFiles})
+    destination = ({name}: Target) =>
+      okAsync(destinationWith({id: `${name}-1`, run: '0', time: clock.now(), sizeBytes: 1}, {}, fileList))
   }
 
   function tests(): RestoreTests {
     const settings = {
-      ...{...DEFAULTS, services: [db, photos]},
+      ...DEFAULTS,
+      services: [db, photos],
       restoreTests: {...DEFAULTS.restoreTests, ...restoreTests},
       monitoring: {...DEFAULTS.monitoring, services: monitored},
     }
-    const cluster = {
-      list: async (isOurs: (run: string) => boolean) =>
-        ok([...guests].filter(([, run]) => isOurs(run)).map(([vmid]) => guestOf(vmid))),
-      checkAccess: async () => ok(undefined),
-      original: async () => original,
-      watch: async () => (await takes(20, 'watch')).map(() => 'login on the serial console'),
-      restore: async (run: string) => {
-        guests.set(900, run)
-        return (await takes(30, 'restore')).map(() => guestOf(900))
-      },
-      isolate: () => takes(1, 'isolate'),
-      start: () => takes(2, 'start'),
-      execute: async (_guest: Guest, script: string) => inside(script),
-      deleteRemains: async (type: string, vmid: number, node: string) => void did.push(`clear ${type} ${vmid} ${node}`),
-      delete: async ({vmid}: Guest) => (guests.delete(vmid), did.push(`delete ${vmid}`), ok(undefined)),
-      ...replaced,
-    }
+    const programs = new Programs(process.env)
     return new RestoreTests(
-      new StubAutopilot({settings, state, timing: clock})
-        .with(Outbox, {
-          queue: (event: string, _name: string, text: string) => void reported.push(`${event}: ${text}`),
-        })
-        .with(BackupStores, {
-          of: async () => ok({list: async ({name}: ServiceSettings) => ok(state.backups(name))}),
-          forFiles: () => ok({verify: async () => verified}),
-        })
-        .with(TestPlaces, {
-          guests: async () => ok(cluster),
-          testFiles: async () =>
-            (await takes(5, 'files'))
-              .andThen(() => files)
-              .map((found) => ({...found, folder: '', remove: async () => void did.push('remove')})),
-        }),
+      new StubAutopilot({database, drivers: Drivers, programs, settings, state, timing: clock}).with(Outbox, {
+        queue: (event: string, _name: string, text: string) => void reported.push(`${event}: ${text}`),
+      }),
     )
   }
 
@@ -114,7 +128,7 @@ describe('tests of restores', () => {
     return results[0]!.ok ? results[0]!.value : results[0]!.error
   }
 
-  it('measure how long each phase takes, and delete the guest', async () => {
+  it('a guest test measures each phase, and deletes its guest', async () => {
     const {phases, ...result} = (await test()) as unknown as Record<string, object>
     expect(result).to.deep.include({service: 'db', backup: 'db-1', seconds: 33, checks: ['systemd']})
     expect(phases).to.deep.equal({restore: 30, isolate: 1, start: 2, boot: 0, check: 0})
@@ -122,20 +136,20 @@ describe('tests of restores', () => {
     expect(reported).to.deep.equal(['restore_test_success: db-1 works after 33s'])
   })
 
-  it('end with the phase that fails', async () => {
-    replaced = {start: async () => broken('no memory')}
+  it('a guest test stops at the first phase that fails', async () => {
+    replaced = {start: () => broken('no memory')}
     expect(await test()).to.include({message: 'start: no memory'})
     expect(phases).to.deep.equal(['db: restore', 'db: isolate', 'db: start'])
     expect(did).to.deep.equal(['restore', 'isolate', 'delete 900'])
-    replaced = {isolate: async () => broken('net0 is connected')}
+    replaced = {isolate: () => broken('net0 is connected')}
     expect(await test()).to.include({message: 'isolate: net0 is connected'})
     did = []
-    replaced = {checkAccess: async () => broken('no SSH')}
+    replaced = {prepare: () => broken('no SSH')}
     expect(await test()).to.include({message: 'choose: no SSH'})
     expect(did).to.deep.equal([])
   })
 
-  it('need systemd in guests without checks of their own', async () => {
+  it('a guest test requires systemd only if the service has no health checks', async () => {
     const scripts: string[] = []
     inside = (script) => (scripts.push(script), ok(''))
     await test()
@@ -145,7 +159,7 @@ describe('tests of restores', () => {
     expect(scripts.join().split('there is no systemd')).to.have.length(2)
   })
 
-  it('say before the restore that a VM has no guest agent, and then watch its console', async () => {
+  it('a guest test warns first if a VM has no guest agent, and then watches its console', async () => {
     original = {failedUnits: [], silent: 'its guest agent is off'}
     const notes: string[] = []
     clock.advance(SECOND)
@@ -157,34 +171,32 @@ describe('tests of restores', () => {
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'watch', 'delete 900'])
   })
 
-  it('do not wait for what cannot change', async () => {
+  it('a guest test does not retry a check that cannot run', async () => {
     inside = (script) => (script === 'true' ? ok('') : ok('cannot check: curl is not installed\n'))
     const begun = clock.now()
     expect(await test()).to.include({message: 'check: systemd: cannot check: curl is not installed'})
     expect(clock.now() - begun).to.equal((1 + 33) * SECOND)
   })
 
-  it('mark a backup whose files are damaged', async () => {
-    files = err(failure('check-failed', 'cat.jpg is different in what was restored'))
-    expect(await test(photos)).to.include({kind: 'check-failed'})
-    expect(state.backups('photos').map((backup) => backup.state)).to.deep.equal(['damaged'])
+  it('a file test compares the restored files with the file list, and deletes them', async () => {
+    fileList = [{...CAT, sha256: checksumOf('meow')}]
+    expect(await test(photos)).to.deep.include({checks: ['1 file'], phases: {restore: 5}})
+    expect(fs.existsSync(folder)).to.equal(false)
   })
 
-  it('read a backup again that cannot be restored, because the reason may be another one', async () => {
-    files = broken('no memory')
-    await test(photos)
-    expect(state.backups('photos').map((backup) => backup.state)).to.deep.equal(['verified'])
-    verified = err(failure('check-failed', 'it is damaged'))
-    await test(photos)
-    expect(state.backups('photos').map((backup) => backup.state)).to.deep.equal(['damaged'])
+  it('a file test fails if a file is missing, or differs in its checksum or size', async () => {
+    for (const [entry, problem] of [
+      [{...CAT, path: '/dog.jpg'}, '/dog.jpg is missing'],
+      [{...CAT, sha256: checksumOf('woof')}, '/cat.jpg is different'],
+      [{...CAT, sizeBytes: 5}, '/cat.jpg is different'],
+    ] as const) {
+      fileList = [entry]
+      expect(await test(photos)).to.include({kind: 'check-failed', message: `restore: ${problem} in what was restored`})
+      expect(fs.existsSync(folder)).to.equal(false)
+    }
   })
 
-  it('compare files', async () => {
-    expect(await test(photos)).to.deep.include({checks: ['7 files'], phases: {restore: 5}})
-    expect(did).to.deep.equal(['files', 'remove'])
-  })
-
-  it('fail if they take longer than they may', async () => {
+  it('a restore test fails if it exceeds its target time', async () => {
     restoreTests = {targetMs: 33 * SECOND, onSuccess: false, onFailure: true}
     expect(await test()).to.include({seconds: 33})
     restoreTests = {...restoreTests, targetMs: 33 * SECOND - 1}
@@ -192,7 +204,7 @@ describe('tests of restores', () => {
     expect(reported).to.deep.equal(['restore_test_failed: db works, but its restore took 33s instead of 32s'])
   })
 
-  it('keep the guest on request, or for a while', async () => {
+  it('a guest test can keep its guest, or delete it after a delay', async () => {
     restoreTests = {keep: true}
     await test()
     expect([...guests.keys()]).to.deep.equal([900])
@@ -201,10 +213,11 @@ describe('tests of restores', () => {
     expect([clock.slept, guests.size]).to.deep.equal([[60 * SECOND], 0])
   })
 
-  it('wait ten minutes for the start, and five for the checks that are usual', async () => {
+  it('a guest test waits ten minutes for the boot, and five for the health checks', async () => {
     monitored = [
       {
-        ...{name: 'db', dependsOn: []},
+        name: 'db',
+        dependsOn: [],
         checks: [
           {type: 'tcp', host: 'db.lan', port: 5432, timeoutMs: 1},
           {type: 'command', command: ['true'], timeoutMs: 1},
@@ -216,28 +229,20 @@ describe('tests of restores', () => {
     inside = (script) => (script === 'true' ? ok('') : ok('a\nb\nc\nd\n'))
     expect(await test()).to.include({kind: 'check-failed', message: 'check: systemd: a; b; c'})
     expect(clock.now() - begun).to.equal((1 + 33 + 300) * SECOND)
-    inside = () => broken('no agent')
+    inside = () => err(failure('task-failed', 'no agent'))
     expect(await test()).to.include({kind: 'check-failed', message: 'boot: no agent'})
     expect(clock.now() - begun).to.equal((1 + 33 + 300 + 1 + 33 + 600) * SECOND)
     expect(guests.size).to.equal(0)
   })
 
-  it('delete what a failed restore has left', async () => {
-    replaced = {restore: async () => broken('no space', {leftBehind: true, vmid: 900, node: 'a'})}
-    expect(await test()).to.deep.include({kind: 'task-failed', message: 'restore: no space'})
-    replaced = {restore: async () => broken('no space', {vmid: 900, node: 'a'})}
-    await test()
-    expect(did).to.deep.equal(['clear qemu 900 a'])
-  })
-
-  it('fail if the guest cannot be deleted', async () => {
-    replaced = {delete: async () => broken('locked')}
+  it('a guest test fails if its guest cannot be deleted', async () => {
+    replaced = {delete: () => broken('locked')}
     expect(await test()).to.include({message: 'cleanup: g900 (VM 900) is left: locked'})
   })
 
-  it('leave the guest to the next attempt when they are interrupted, which deletes it first', async () => {
+  it('a resumed guest test first deletes the guest of the interrupted attempt', async () => {
     const stop = new AbortController()
-    replaced = {isolate: async () => (stop.abort(), ok(undefined))}
+    replaced = {isolate: () => (stop.abort(), okAsync())}
     const run = tests().plan([db])
     await tests().resume(run, {parallel: 1, signal: stop.signal})
     expect([...guests.values()]).to.deep.equal([run])
@@ -249,7 +254,7 @@ describe('tests of restores', () => {
     expect([...guests.keys()]).to.deep.equal([901])
   })
 
-  it('sweep away the guests of runs of this computer that are over', async () => {
+  it('a sweep deletes only the test guests of finished tests on this machine', async () => {
     for (const [run, kind] of [
       ['over', 'restore-test'],
       ['active', 'restore-test'],
@@ -258,10 +263,10 @@ describe('tests of restores', () => {
       state.addRun(run, kind, [run])
     state.startStep('active', 'active')
     guests = new Map(['over', 'active', 'backup', 'elsewhere'].map((run, at) => [900 + at, run]))
-    expect((await tests().sweep())._unsafeUnwrap().map(({vmid}) => vmid)).to.deep.equal([900])
+    expect((await tests().sweep())._unsafeUnwrap().map(({name}) => name)).to.deep.equal(['g900'])
     expect([...guests.values()]).to.deep.equal(['active', 'backup', 'elsewhere'])
     guests.set(900, 'over')
-    replaced = {delete: async () => broken('locked')}
+    replaced = {delete: () => broken('locked')}
     expect((await tests().sweep())._unsafeUnwrapErr().message).to.equal('locked')
   })
 })

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import {err, ok, okAsync, type Result} from 'neverthrow'
+import {err, errAsync, ok, okAsync, type Result} from 'neverthrow'
 import sinon from 'sinon'
 import {CHUNKINGS, chunksOf} from '../../../src/autopilot/estimate/chunks.js'
-import type {ServiceBackup} from '../../../src/autopilot/settings/run.js'
+import type {Listing} from '../../../src/autopilot/catalog/destination.js'
 import {markOf} from '../../../src/domain/backup/autopilot-mark.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
@@ -15,7 +15,7 @@ import {
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
 import {StorageEstimates} from '../../../src/autopilot/estimate/storage.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
-import {BackupStores} from '../../../src/autopilot/backup/stores.js'
+import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {StubPve} from '../../helpers/stub-pve.js'
@@ -40,27 +40,36 @@ describe('the storage that backups need', () => {
   let stored: Record<number, Result<CurrentFiles, Failure>>
   let current: CurrentFiles
   let read: string[]
-  let store: Result<object, Failure>
+  let destinationFailure: Failure | undefined
   let guestBackups: readonly object[]
 
   beforeEach(() => {
     ;[stored, current, read] = [{}, data('abcd'), []]
     guestBackups = []
-    const backups = (): ServiceBackup[] =>
-      Object.entries(stored).map(([days, found]) => ({
-        ...{id: days, service: 'photos', run: days, time: NOW - Number(days) * DAY},
-        sizeBytes: found.map(({sizeBytes}) => sizeBytes).unwrapOr(0),
-      }))
-    store = ok({list: async () => ok(backups())})
+    destinationFailure = undefined
     sinon.stub(FileMeasurer.prototype, 'current').callsFake(async () => ok(current))
-    sinon.stub(FileMeasurer.prototype, 'stored').callsFake(async (_store, {id}, {archive}) => {
+    sinon.stub(FileMeasurer.prototype, 'stored').callsFake(async ({id}, {archive}) => {
       read.push(`${id}${archive ? ' with its archive' : ''}`)
       return stored[Number(id)]!
     })
   })
   afterEach(() => sinon.restore())
 
-  const estimates = (): StorageEstimates => {
+  const listing = (): Listing => ({
+    address: '/mnt/backups/photos',
+    replicas: Object.entries(stored).map(([days, found]) => {
+      const sizeBytes = found.map((files) => files.sizeBytes).unwrapOr(0)
+      return {receipt: {id: days, run: days, time: NOW - Number(days) * DAY, sizeBytes}, isAuthentic: true}
+    }),
+  })
+
+  class ListingDrivers {
+    destination() {
+      return destinationFailure === undefined ? okAsync({list: () => okAsync(listing())}) : errAsync(destinationFailure)
+    }
+  }
+
+  const estimates = async (): Promise<StorageEstimates> => {
     const pve = new StubPve()
     const guest = {vmid: 1, name: 'db', type: 'qemu', node: 'a', diskBytes: 100 * MIB}
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [guest], storages: []} as never))
@@ -68,14 +77,17 @@ describe('the storage that backups need', () => {
     return new StorageEstimates(
       new StubAutopilot({
         settings: {...DEFAULTS, backup: {...DEFAULTS.backup, storage: 'nas', schedule: '03:30', retention: {last: 4}}},
-        ...{connect: async () => ok(pve), timing: {now: () => NOW, random: () => 0}},
-      }).with(BackupStores, {holding: async () => store}),
+        connect: async () => ok(pve),
+        timing: {now: () => NOW, random: () => 0},
+        database: await memoryDatabase(),
+        drivers: ListingDrivers,
+      }),
     )
   }
 
   /** In MiB: archives and chunks, now and with all backups that are kept. */
   const estimate = async (service = photos) => {
-    const found = await estimates().estimate(service)
+    const found = await (await estimates()).estimate(service)
     if (found.isErr()) return found.error.message
     const {backups, changes, files, pbs, restic, vzdump} = found.value
     const needs = [files ?? vzdump, restic ?? pbs].flatMap((use) => [use!.nowBytes, use!.fullBytes])
@@ -114,9 +126,9 @@ describe('the storage that backups need', () => {
     expect(await estimate()).to.equal('backups 1 4 3 18 3 6')
     stored = {1: ok(data('abcd'))}
     expect(await estimate()).to.equal('times 1 4 4 16 4 7')
-    store = err(failure('config-invalid', 'no folder'))
+    destinationFailure = failure('config-invalid', 'no folder')
     expect(await estimate()).to.equal('times 0 4 4 16 4 7')
-    store = err(failure('unreachable', 'no disk'))
+    destinationFailure = failure('unreachable', 'no disk')
     expect(await estimate()).to.equal('no disk')
   })
 
@@ -151,7 +163,9 @@ describe('the storage that backups need', () => {
 
   it('is added up over all services, and compared', async () => {
     const started: string[] = []
-    const {recommendation, results, total} = await estimates().all([photos, {...photos, name: 'music'}, db], {
+    const {recommendation, results, total} = await (
+      await estimates()
+    ).all([photos, {...photos, name: 'music'}, db], {
       signal: new AbortController().signal,
       onStart: (service) => started.push(service),
     })

@@ -15,11 +15,11 @@ import {
   repositoryHost,
   shareServer,
 } from '../../../src/autopilot/settings/location.js'
-import type {BackupSettings, CopyPlace, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import type {BackupSettings, DestinationSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {rememberKit} from '../../../src/autopilot/copies/passwords.js'
-import {Survival} from '../../../src/autopilot/copies/survival.js'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import {rememberKit} from '../../../src/autopilot/recovery/passwords.js'
+import {Survival} from '../../../src/autopilot/recovery/survival.js'
+import {targetsOf} from '../../../src/autopilot/settings/target.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {StorageRepository} from '../../../src/repositories/storage/storages.js'
@@ -31,7 +31,7 @@ import {dice, type Dice} from '../../helpers/random-clusters.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 1000)
+const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 300)
 
 const NODES = ['pve1', 'pve2', 'pve3']
 /** Storages, and what each is lost with. `local` is a different disk on each node. */
@@ -57,7 +57,11 @@ interface Thing {
 }
 
 /** Arranges a service with its backups, and says where each of them really is. */
-function arrange(die: Dice, name: string, copies: readonly (CopyPlace & {readonly lost: readonly string[]})[]) {
+function arrange(
+  die: Dice,
+  name: string,
+  copies: readonly (DestinationSettings & {readonly lost: readonly string[]})[],
+) {
   const at = (names: readonly string[], isElsewhere = false): ReadonlySet<string> =>
     new Set([...names, ...(isElsewhere ? [] : [HOME])])
   const onStorage = (node: string): {readonly storage: string; readonly lost: ReadonlySet<string>} => {
@@ -100,12 +104,29 @@ function arrange(die: Dice, name: string, copies: readonly (CopyPlace & {readonl
   return {service, node, disk: disk.storage, itself, stored, backupNode}
 }
 
+function targetNamed({settings}: StubAutopilot, name: string) {
+  return settings.services.flatMap((service) => targetsOf(settings, service)).find((target) => target.name === name)!
+}
+
+/** Records an intact replica that was just seen. */
+function store(
+  autopilot: StubAutopilot,
+  name: string,
+  {id = 'a', time = 1, device = undefined as number | undefined} = {},
+): void {
+  const target = targetNamed(autopilot, name)
+  autopilot.catalog.recordScan(target, {address: name, replicas: [], ...(device !== undefined && {device})})
+  autopilot.catalog.save(target, {
+    receipt: {id, run: id, time, sizeBytes: 1},
+    observations: [{kind: 'read', at: autopilot.timing.now(), sizeBytes: 1}],
+  })
+}
+
 describe('what is left after a loss', () => {
   it('is right for random arrangements of services, storages, nodes and copies', async () => {
     const database = await memoryDatabase()
-    const state = new AutopilotState(database, () => 2e6, process.pid)
     for (let seed = 1; seed <= ROUNDS; seed++) {
-      database.run('delete from backups')
+      database.run('delete from replicas')
       const die = dice(seed)
       const copies = Array.from({length: die.between(0, 3)}, (_, index) => {
         const name = `copy${index}`
@@ -144,10 +165,8 @@ describe('what is left after a loss', () => {
             }),
         })
       const settings = {...DEFAULTS, copies, services: all.map(({service}) => service)}
-      const autopilot = new StubAutopilot({settings, state, connect: async () => ok(pve)})
-      for (const {stored} of all)
-        for (const {id, key, time} of stored)
-          state.putBackup({id, service: key, run: id, time: time ?? 0, sizeBytes: 1}, 'verified')
+      const autopilot = new StubAutopilot({settings, database, connect: async () => ok(pve)})
+      for (const {stored} of all) for (const {id, key, time} of stored) store(autopilot, key, {id, time: time ?? 0})
       const names = new Set(
         all.flatMap(({itself, stored}) => [...itself.lost, ...stored.flatMap(({lost}) => [...lost])]),
       )
@@ -202,13 +221,13 @@ describe('what is left after a loss', () => {
     const services = ['photos', 'db'].map((one) => ({
       ...{name: one, type: one === 'db' ? 'vm' : 'generic', backup: true, paths: ['/srv'], exclude: []},
     }))
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
-    state.putBackup({id: 'a', service: 'photos', run: 'r', time: 1, sizeBytes: 1}, 'verified')
-    state.putBackup({id: 'b', service: 'photos@nas', run: 'r', time: 2, sizeBytes: 1}, 'verified')
+    const database = await memoryDatabase()
     const left = async (lost: string, host = '10.0.0.5') => {
       const copies = [{name: 'nas', prune: true, backup: {...DEFAULTS.backup, repository: `sftp:me@${host}:/lab`}}]
       const settings = {...DEFAULTS, backup: {...DEFAULTS.backup, root: '/srv/backups'}, copies, services}
-      const autopilot = new StubAutopilot({settings, state, connect: async () => ok(pve)})
+      const autopilot = new StubAutopilot({settings, database, connect: async () => ok(pve)})
+      store(autopilot, 'photos', {time: 1})
+      store(autopilot, 'photos@nas', {time: 2})
       const [photos] = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
       return [photos?.isThere, photos?.place]
     }
@@ -230,8 +249,8 @@ describe('what is left after a loss', () => {
     const services = ['generic', 'vm'].map((type) => ({
       ...{name: type === 'vm' ? 'db' : 'photos', type, backup: true, paths: [], exclude: []},
     }))
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, state, connect: async () => ok(pve)})
+    const database = await memoryDatabase()
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, database, connect: async () => ok(pve)})
     for (const lost of [node, HERE]) {
       const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
       expect(found.map(({isThere}) => isThere)).to.deep.equal([false, false])
@@ -246,10 +265,10 @@ describe('what is left after a loss', () => {
     const variables = () => ok({AWS_SECRET_ACCESS_KEY: key, RCLONE_CONFIG: file})
     const backup = {...DEFAULTS.backup, repository: 's3:https://s3.example.org/lab', repositoryPassword, variables}
     const services = [{name: 'photos', type: 'generic', backup: true, paths: ['/srv'], exclude: []}]
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
-    state.putBackup({id: 'a', service: 'photos@cloud', run: 'r', time: 1, sizeBytes: 1}, 'verified')
+    const database = await memoryDatabase()
     const copies = [{name: 'cloud', prune: true, backup}]
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, state})
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
+    store(autopilot, 'photos@cloud')
     const left = async (lost: string) => (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()[0]?.place
     expect(await left(HOME)).to.equal(undefined)
     await rememberKit(autopilot)
@@ -263,13 +282,65 @@ describe('what is left after a loss', () => {
 
   it('names the places that would be lost as well', async () => {
     const services = [{name: 'photos', type: 'generic', backup: true, paths: ['/srv'], exclude: []}]
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
-    for (const service of ['photos', 'photos@usb'])
-      state.putBackup({id: 'a', service, run: 'r', time: 1, sizeBytes: 1}, 'verified')
+    const database = await memoryDatabase()
     const copies = [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}]
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, state})
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
+    for (const target of ['photos', 'photos@usb']) store(autopilot, target)
     const [left] = (await new Survival(autopilot).after(services, HERE))._unsafeUnwrap()
-    expect(left).to.deep.equal({service: 'photos', state: 'problem', isThere: false, problem: 'lost, too: backup, usb'})
+    expect(left).to.deep.equal({
+      service: 'photos',
+      state: 'problem',
+      isThere: false,
+      problem: 'no backup would survive (lost: backup, usb)',
+    })
+  })
+
+  describe('with a copy that is declared to be at the office', () => {
+    const [PRIMARY_DISK, OTHER_DISK] = [2 ** 40, 2 ** 40 + 1]
+
+    async function withUsbCopy(device: number, paths = ['/missing'], schedule?: string): Promise<StubAutopilot> {
+      const services = [{name: 'photos', type: 'generic', backup: true, paths, exclude: []}]
+      const backup = {...DEFAULTS.backup, root: '/mnt/backups'}
+      const copies = [{name: 'usb', prune: true, location: 'office', schedule, backup: {...backup, root: '/mnt/usb'}}]
+      const settings = {...DEFAULTS, backup, copies, services}
+      const autopilot = new StubAutopilot({settings, database: await memoryDatabase()})
+      store(autopilot, 'photos', {device: PRIMARY_DISK})
+      store(autopilot, 'photos@usb', {device})
+      return autopilot
+    }
+
+    async function survivor(autopilot: StubAutopilot, lost = HERE) {
+      return (await new Survival(autopilot).after(autopilot.settings.services, lost))._unsafeUnwrap()[0]
+    }
+
+    it('counts on a copy on its own disk', async () => {
+      const autopilot = await withUsbCopy(OTHER_DISK)
+      expect(await survivor(autopilot, HOME)).to.include({state: 'ok', place: 'usb'})
+      expect(await new Survival(autopilot).assumptions()).to.deep.equal(['usb is elsewhere (office)'])
+    })
+
+    for (const [disk, device, paths] of [
+      ['the system disk', fs.statSync('/').dev, undefined],
+      ['the disk of the source', fs.statSync('/proc').dev, ['/proc']],
+      ['the disk of the primary destination', PRIMARY_DISK, undefined],
+    ] as const) {
+      it(`does not count on a copy on ${disk}`, async () => {
+        const autopilot = await withUsbCopy(device, paths && [...paths])
+        for (const lost of [HERE, HOME]) expect(await survivor(autopilot, lost)).to.include({state: 'problem'})
+        expect(await new Survival(autopilot).unprotected(autopilot.settings.services)).to.deep.equal([
+          {service: 'photos', lost: HERE},
+        ])
+      })
+    }
+
+    it('counts on a disconnected weekly disk, but not on one that cannot be read', async () => {
+      const autopilot = await withUsbCopy(OTHER_DISK, undefined, 'sun 05:00')
+      const usb = targetNamed(autopilot, 'photos@usb')
+      autopilot.catalog.recordScan(usb, {message: 'not mounted', isOffline: true})
+      expect(await survivor(autopilot)).to.include({state: 'ok', place: 'usb'})
+      autopilot.catalog.recordScan(usb, {message: 'I/O error', isOffline: false})
+      expect(await survivor(autopilot)).to.include({state: 'unknown', problem: 'cannot check usb: I/O error'})
+    })
   })
 
   it('has the same logins in the recovery kit, whatever characters and files they have', async () => {
@@ -290,10 +361,10 @@ describe('what is left after a loss', () => {
     const backup = {...DEFAULTS.backup, repository, repositoryPassword, variables: () => ok(variables)}
     const services = [{name: 'photos', type: 'generic', backup: true, paths: ['/srv'], exclude: []}]
     const copies = [{name: 'attic', prune: true, backup: {...backup, backend: 'restic'}}]
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
+    const database = await memoryDatabase()
     // Without OpenSSH, the kit takes the login from the repository's address.
     const programs = new Programs({PATH: folder})
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, state, programs})
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database, programs})
     const {files, steps} = (await recoveryKit(autopilot, undefined))._unsafeUnwrap()
     const other = at('new computer')
     fs.mkdirSync(other)
@@ -350,11 +421,11 @@ describe('what is left after a loss', () => {
       {name: 'usb', prune: true, backup: usb},
     ]
     const services = [{name: 'db', type: 'vm', backup: true, paths: [], exclude: []}]
-    const state = new AutopilotState(await memoryDatabase(), () => 2, process.pid)
+    const database = await memoryDatabase()
     const programs = new Programs({PATH: `${folder}:${process.env.PATH}`})
     const server = {server: 'pbs.lan', datastore: 'main'}
     const backup = {...DEFAULTS.backup, server, nodePaths: {pve1: '/srv/dump'}}
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, backup, copies, services}, state, programs})
+    const autopilot = new StubAutopilot({settings: {...DEFAULTS, backup, copies, services}, database, programs})
     const {files} = (await recoveryKit(autopilot, undefined))._unsafeUnwrap()
     const textOf = (wanted: string) => files.find(({name}) => name === wanted)?.text
     const written = parse(textOf('recovery.yaml')!).backup

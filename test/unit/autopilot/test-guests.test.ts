@@ -4,7 +4,9 @@ import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import type {GuestAccess} from '../../../src/autopilot/programs/guest-programs.js'
-import {TestGuests} from '../../../src/autopilot/restore-tests/guests.js'
+import {TestGuests} from '../../../src/autopilot/hypervisors/proxmox/test-guests.js'
+import {guestSandbox} from '../../../src/autopilot/hypervisors/proxmox/sandbox.js'
+import {archiveNameOf} from '../../../src/autopilot/hypervisors/proxmox/staging.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
 import {GuestService} from '../../../src/services/lookup/guests.js'
@@ -16,10 +18,18 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../src/services/operation/plan.js'
 import {AgentService} from '../../../src/services/shell/agent.js'
 import {TaskListService} from '../../../src/services/task/list.js'
+import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> = {}): Guest => ({
-  ...{vmid, name: `g${vmid}`, type: 'qemu', node: 'a', status: 'stopped', template: false, tags},
+  vmid,
+  name: `g${vmid}`,
+  type: 'qemu',
+  node: 'a',
+  status: 'stopped',
+  template: false,
+  tags,
   ...more,
 })
 
@@ -181,6 +191,36 @@ describe('test guests', () => {
     const {did, guests} = setUp()
     for (const vmid of [899, 900, 909, 910]) await guests.deleteRemains('qemu', vmid, 'a')
     expect(did).to.deep.equal(['delete 900', 'delete 909'].map((one) => `${one} and all that belongs to it`))
+  })
+
+  it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {
+    const {did, pve} = setUp()
+    const settings = {...DEFAULTS, restoreTests: {...DEFAULTS.restoreTests, vmids: {first: 900, last: 909}}}
+    const autopilot = new StubAutopilot({settings, connect: async () => ok(pve)})
+    const sandbox = guestSandbox({name: 'db', type: 'vm'} as never, autopilot)
+    const data = {backup: {} as never, open: () => okAsync({native: {hypervisor: 'proxmox', ref: 'nas:backup/x'}})}
+    const restore = pve.stub(BackupRestoreService)
+    for (const details of [
+      {leftBehind: true, vmid: 900, node: 'a'},
+      {vmid: 901, node: 'a'},
+    ]) {
+      restore.plan.callsFake(() => errAsync(failure('task-failed', 'no space', {details})) as never)
+      expect((await sandbox.restore('r1', data, {failedUnits: []}))._unsafeUnwrapErr().message).to.equal('no space')
+    }
+
+    expect(did).to.deep.equal(['delete 900 and all that belongs to it'])
+  })
+
+  it('a copy is sent to the cluster only under the name of a vzdump archive of the same guest type', () => {
+    const nameFor = (volume: string) =>
+      archiveNameOf({type: 'vm'} as never, {id: 'b1', volume} as never).match(
+        ({candidates}) => candidates[0],
+        ({kind}) => kind,
+      )
+    const name = 'vzdump-qemu-200-2026_01_31-03_30_59.vma.zst'
+    expect(nameFor(name)).to.equal('vzdump-qemu-200-2026_01_31-03_30_00.vma')
+    for (const forged of [`../../${name}`, `${name}/../x`, `${name}\n`, name.replace('qemu', 'lxc'), ''])
+      expect(nameFor(forged), forged).to.equal('refused')
   })
 
   it('are not deleted any more when somebody has taken their tags or their VMID', async () => {

@@ -420,7 +420,8 @@ describe('pruning backups', () => {
         }),
       )
       backups.prunePlan.callsFake(inTurn(entries))
-      pve.stub(GuestRepository).config.callsFake(inTurn({}))
+      backups.config.callsFake(inTurn('name: web'))
+      pve.stub(GuestRepository).config.callsFake(inTurn({name: 'web'}))
       pve.stub(NodeRepository).timeZone.callsFake(inTurn('UTC'))
       backups.list.callsFake(inTurn(entries.map(({mark, ...row}) => ({...row, protected: mark === 'protected'}))))
       const planned = await pve.service(BackupPruneService).plan({places: {}, keep: {last: 1}, trustServer})

@@ -15,7 +15,7 @@ import type {FoundService} from '../../hosts/kind.js'
 import {AutopilotInventory} from '../../hosts/proxmox.js'
 import {programEnvironment} from '../../programs/environment.js'
 import {Programs} from '../../programs/program.js'
-import {isGuestService} from '../../services/list.js'
+import {isInCluster} from '../../settings/target.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {AutopilotCommand} from '../command.js'
@@ -161,7 +161,7 @@ export abstract class InitCommand extends AutopilotCommand {
     const mismatch = await clusterMismatch(this.environment, settings, context)
     if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return {}
     const autopilot = await this.openWith(settings, 'read')
-    const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isGuestService(service))
+    const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isInCluster(service))
     const changes = hasGuests
       ? await this.unwrap((await this.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))
       : {added: [], gone: []}

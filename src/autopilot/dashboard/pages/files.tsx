@@ -1,5 +1,5 @@
 import {formatSize} from '../../../domain/text/size.js'
-import type {FoundBackup} from '../../backup/check.js'
+import type {Backup} from '../../catalog/selection.js'
 import {pathOf} from './action.js'
 import {Page} from './layout.js'
 import type {PageClock} from './parts.js'
@@ -19,7 +19,7 @@ interface Entry {
 
 interface FilesProps {
   readonly service: string
-  readonly backup: Pick<FoundBackup, 'id' | 'time'>
+  readonly backup: Pick<Backup, 'id' | 'time'>
   readonly files: readonly StoredFile[]
   readonly clock: PageClock
   /** The folder that is shown; by default the first one that has more than another folder. */

@@ -1,4 +1,4 @@
-import {needsAttention} from '../../backup/status.js'
+import {needsAttention} from '../../catalog/status.js'
 import type {ServiceRow} from '../facts.js'
 
 /** What a visitor wants to see of many services. */

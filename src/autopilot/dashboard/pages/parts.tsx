@@ -1,10 +1,8 @@
 import type {Child} from 'hono/jsx'
 import type {HealthState} from '../../settings/health.js'
-import {formatDuration} from '../../../domain/time/duration.js'
+import {DAY_MS, formatDuration} from '../../../domain/time/duration.js'
 import type {Coming} from '../facts.js'
 import type {RunRow, StepRow} from '../../runs/history.js'
-
-const DAY_MS = 86_400_000
 
 /** Formats the times of a page. */
 export class PageClock {

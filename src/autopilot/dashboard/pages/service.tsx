@@ -1,29 +1,35 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {counted} from '../../../domain/text/lines.js'
 import {useContext} from 'hono/jsx'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
-import {hasFiles} from '../../copies/chosen-files.js'
 import {RANGES, type Range, type ServiceDetails} from '../facts.js'
 import {Actions, pathOf} from './action.js'
 import {LastChecks, line, UptimeStrip} from './charts.js'
+import {BackupGaps, Findings, Holds} from './findings.js'
 import {FormKey} from './form.js'
 import {Page} from './layout.js'
-import {Ago, percent, State, stepState, type PageClock} from './parts.js'
+import {Ago, percent, State, stepState, type PageClock, type Tone} from './parts.js'
 import {LastBackup, Problems, toneOf} from './services.js'
 
 interface ServiceProps {
   readonly service: ServiceDetails
   /** Names and labels of what can be done with it. */
   readonly actions: readonly (readonly [string, string])[]
+  /** True if the files in its backups can be listed. */
+  readonly hasFiles: boolean
   /** Address at which a script reports; absent if the service has no check of `type: push`. */
   readonly push?: string | undefined
   readonly clock: PageClock
 }
 
-export function ServicePage({actions, clock, push, service}: ServiceProps) {
+export function ServicePage({actions, clock, hasFiles, push, service}: ServiceProps) {
   const {backups, health, history, muted, name, runs, since, type, updates = 0} = service
   const path = pathOf(name)
   const {cellMs, ms} = RANGES[history.range]
+  // A held backup is often old, but it is the one to restore after a loss.
+  const shown = backups.filter(({heldBy}, index) => index < SHOWN_BACKUPS || heldBy !== undefined)
+  const older = backups.filter((backup) => !shown.includes(backup))
   const checks = history.checks.reduce((sum, hour) => sum + hour.checks, 0)
   const failures = history.checks.reduce((sum, hour) => sum + hour.failures, 0)
   return (
@@ -39,13 +45,16 @@ export function ServicePage({actions, clock, push, service}: ServiceProps) {
           </span>
         </p>
       </div>
-      <Actions actions={actions} service={name} />
-      <Problems row={service} clock={clock} />
+      {/* Each finding has its own link to acknowledge it. */}
+      <Actions actions={actions.filter(([action]) => action !== 'acknowledge')} service={name} />
+      <Problems row={service} clock={clock} omit={service.findings?.map(({message}) => message) ?? []} />
       {push !== undefined && (
         <p>
           Its script reports at <code>{push}</code>, and failures at the same address with <code>/fail</code>.
         </p>
       )}
+
+      <Findings service={service} clock={clock} />
 
       <section aria-labelledby="history">
         <div class="heading">
@@ -88,6 +97,7 @@ export function ServicePage({actions, clock, push, service}: ServiceProps) {
 
       <section aria-labelledby="backups">
         <h2 id="backups">Backups</h2>
+        <BackupGaps service={service} />
         {backups.length === 0 && (
           <p class="quiet">
             {service.backup === 'off'
@@ -95,13 +105,11 @@ export function ServicePage({actions, clock, push, service}: ServiceProps) {
               : 'No backups yet. To make one, press “Back up” above.'}
           </p>
         )}
-        {backups.length > 0 && (
-          <BackupTable service={service} backups={backups.slice(0, SHOWN_BACKUPS)} clock={clock} />
-        )}
-        {backups.length > SHOWN_BACKUPS && (
+        {backups.length > 0 && <BackupTable service={service} backups={shown} hasFiles={hasFiles} clock={clock} />}
+        {older.length > 0 && (
           <details>
-            <summary>{backups.length - SHOWN_BACKUPS} older ones</summary>
-            <BackupTable service={service} backups={backups.slice(SHOWN_BACKUPS)} clock={clock} />
+            <summary>{older.length} older ones</summary>
+            <BackupTable service={service} backups={older} hasFiles={hasFiles} clock={clock} />
           </details>
         )}
       </section>
@@ -140,13 +148,14 @@ export function ServicePage({actions, clock, push, service}: ServiceProps) {
 }
 
 const SHOWN_BACKUPS = 5
+const BACKUP_TONES = dictionary<Tone>({verified: 'good', unverified: 'warn'})
 
-interface BackupsProps extends Pick<ServiceDetails, 'backups'> {
+interface BackupsProps extends Pick<ServiceDetails, 'backups'>, Pick<ServiceProps, 'hasFiles'> {
   readonly service: ServiceDetails
   readonly clock: PageClock
 }
 
-function BackupTable({backups, clock, service: {name, type}}: BackupsProps) {
+function BackupTable({backups, clock, hasFiles, service: {name}}: BackupsProps) {
   const isReadOnly = useContext(FormKey) === undefined
   const link = (id: string, ...page: readonly string[]): string =>
     `${pathOf(name, ...page)}?${new URLSearchParams({backup: id}).toString()}`
@@ -166,12 +175,13 @@ function BackupTable({backups, clock, service: {name, type}}: BackupsProps) {
         </tr>
       </thead>
       <tbody>
-        {backups.map(({id, sizeBytes, state, time}) => (
+        {backups.map(({heldBy, id, sizeBytes, state, time}) => (
           <tr>
             <td>{clock.text(Date.parse(time))}</td>
             <td class="number">{formatSize(sizeBytes)}</td>
             <td>
-              <State tone={state === 'verified' ? 'good' : 'bad'}>{state}</State>
+              <State tone={BACKUP_TONES[state] ?? 'bad'}>{state}</State>
+              <Holds heldBy={heldBy} />
             </td>
             <td class="wide">
               <code>{id}</code>
@@ -179,7 +189,7 @@ function BackupTable({backups, clock, service: {name, type}}: BackupsProps) {
             <td class="number">
               {!isReadOnly && (
                 <>
-                  {hasFiles({type}) && (
+                  {hasFiles && (
                     <>
                       <a href={link(id, 'files')}>Files</a> ·{' '}
                     </>

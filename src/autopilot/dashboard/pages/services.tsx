@@ -1,6 +1,6 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
-import {needsAttention} from '../../backup/status.js'
+import {needsAttention} from '../../catalog/status.js'
 import type {CheckedHour} from '../../state/health-records.js'
 import type {Coming, ServiceRow} from '../facts.js'
 import {pathOf} from './action.js'
@@ -57,6 +57,7 @@ export function ServicesPage({clock, cluster, filter, hours, next, services, sur
           <button type="submit">Back up everything now</button>
         </Form>
       )}
+      <Notices services={shown} />
       <ServiceTable rows={shown.filter(isFull)} explained={explained} hours={hours} clock={clock} />
       <ul class="dense">
         {shown
@@ -82,6 +83,28 @@ function headline(services: readonly ServiceRow[]): string {
   if (troubled > 0) return `${troubled} of ${count} services need${troubled === 1 ? 's' : ''} attention`
   if (unchecked > 0) return `No recent health check for ${counted(unchecked, 'service')}`
   return count === 1 ? 'Your service is fine' : `All ${count} services are fine`
+}
+
+/** Notices leave a service ok, so the table would hide them. A notice about a destination is listed once for all its services. */
+function Notices({services}: Pick<ServicesProps, 'services'>) {
+  const all = services.flatMap(({findings = [], name}) =>
+    findings.filter(({severity}) => severity === 'notice').map((finding) => ({...finding, name})),
+  )
+  const notices = all.filter(({id}, index) => all.findIndex((other) => other.id === id) === index)
+  if (notices.length === 0) return <></>
+  return (
+    <ul class="notices" aria-label="Notices to review">
+      {notices.map(({destination, id, message, name}) => (
+        <li>
+          <State tone="warn">
+            <span>
+              <a href={`${pathOf(name)}#finding-${id}`}>Review {destination ?? name}</a>: {message}
+            </span>
+          </State>
+        </li>
+      ))}
+    </ul>
+  )
 }
 
 interface TableProps extends Pick<ServicesProps, 'clock' | 'hours'> {
@@ -125,8 +148,14 @@ interface LineProps {
 }
 
 function ServiceLine({clock, hours, isExplained, row}: LineProps) {
-  const {health, name, responseMs, type, updates = 0, uptime} = row
-  const facts = [health ?? 'not checked', type, updates > 0 && counted(updates, 'update')]
+  const {findings = [], health, leftOut = [], name, responseMs, type, updates = 0, uptime} = row
+  const facts = [
+    health ?? 'not checked',
+    type,
+    updates > 0 && counted(updates, 'update'),
+    findings.length > 0 && counted(findings.length, 'finding'),
+    leftOut.length > 0 && counted(leftOut.length, 'excluded component'),
+  ]
   return (
     <tr role="row">
       <th role="rowheader" scope="row">
@@ -152,12 +181,19 @@ function ServiceLine({clock, hours, isExplained, row}: LineProps) {
   )
 }
 
+interface ProblemsProps {
+  readonly row: ServiceRow
+  readonly clock: PageClock
+  /** Messages that the page shows elsewhere. */
+  readonly omit?: readonly string[]
+}
+
 /** Shows what is wrong with a service now, and what did not work the last time. */
-export function Problems({clock, row}: {readonly row: ServiceRow; readonly clock: PageClock}) {
+export function Problems({clock, omit = [], row}: ProblemsProps) {
   const {cause, failure, problem} = row
   const last = failure && `last ${failure.kind} failed ${clock.at(Date.parse(failure.at))}: ${failure.message}`
   const lines = [problem === failure?.message ? undefined : problem, last, cause && `because of ${cause}`]
-  return <>{lines.map((line) => line !== undefined && <p class="problem">{line}</p>)}</>
+  return <>{lines.map((line) => line !== undefined && !omit.includes(line) && <p class="problem">{line}</p>)}</>
 }
 
 /** Returns the tone for a service, which depends on its health and its backups. */

@@ -2,13 +2,15 @@ import {Flags} from '@oclif/core'
 
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
 import {COPIES} from '../../../autopilot/cli/run-words.js'
-import {CopyRuns} from '../../../autopilot/copies/runs.js'
+import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
+import {acknowledgeReported} from '../../../autopilot/jobs/findings.js'
+import {refreshTargets} from '../../../autopilot/jobs/scrub.js'
 import {textFlag} from '../../../cli/flags.js'
 
 export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'
   static override description = [
-    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is verified but not copied again.',
+    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again.',
     'Old backup copies are deleted according to the retention policy of each destination.',
   ].join('\n\n')
   static override examples = [
@@ -21,18 +23,23 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
     ...runFlags,
     to: textFlag('Copy backups only to this destination.', 'PLACE'),
     'accept-changes': Flags.boolean({
-      description:
-        'Copy backups even if the destination folder is empty, and let retention delete more than half of the backup copies of a service.',
+      description: 'Acknowledge the findings that were already reported for these copies.',
     }),
   }
+
+  protected override readonly unrecorded = 'copies are made, but not recorded, and old ones are kept'
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)
     const {'accept-changes': accept, parallel, to} = flags
-    const targets = (await this.copies(argv as string[], to)).filter(({place}) => !place.isSynced || to !== undefined)
-    const autopilot = await this.open(accept ? 'accept-copies' : 'create')
-    return this.report(autopilot, targets.length, COPIES, (onDone) =>
-      new CopyRuns(autopilot).make(targets, {accept, confirm: this.confirm, parallel, signal: this.signal, onDone}),
-    )
+    const copies = await this.copies(argv as string[], to)
+    const targets = copies.filter(({destination}) => !destination.isSynced || to !== undefined)
+    const autopilot = await this.open('create')
+    if (accept) for (const target of targets) acknowledgeReported(autopilot, target)
+    return this.report(autopilot, targets.length, COPIES, async (onDone) => {
+      const copied = await new CopyRuns(autopilot).start(targets, {parallel, signal: this.signal, onDone})
+      await refreshTargets(autopilot, [])
+      return copied
+    })
   }
 }

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
-import {backupFlags, chosenBackup} from '../../../autopilot/cli/chosen-backup.js'
-import {ChosenFiles, hasFiles} from '../../../autopilot/copies/chosen-files.js'
+import {backupFlags, chosenBackup, withCopies} from '../../../autopilot/cli/chosen-backup.js'
+import {listFiles} from '../../../autopilot/browse/chosen-files.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
@@ -31,13 +31,14 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupFiles)
     const [service] = await this.services([args.service])
-    if (!hasFiles(service!))
+    const autopilot = await this.open()
+    if (!autopilot.drivers.source(service!).capabilities.hasFiles)
       this.fail('usage', `backups of ${args.service} contain disks`, {
         hint: `Restore a copy to look into it: homelab autopilot backup restore ${args.service}`,
       })
-    const autopilot = await this.open()
-    const backup = await chosenBackup(this, autopilot, service!, flags)
-    const files = await this.unwrap(autopilot.part(ChosenFiles).list(service!, backup))
+    const context = {command: this, autopilot, service: service!, flags}
+    const backup = await chosenBackup(context)
+    const files = await this.unwrap(withCopies(context, backup, (replica) => listFiles(autopilot, service!, replica)))
     const rows = files
       .filter(({type}) => type !== 'directory')
       .map(({path, sizeBytes, type}) => ({path, type, ...defined({sizeBytes})}))

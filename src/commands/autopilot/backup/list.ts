@@ -3,12 +3,14 @@ import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
-import {CopyChoice} from '../../../autopilot/copies/choice.js'
-import {copyTargets} from '../../../autopilot/settings/copy.js'
-import {BackupCheck, type FoundBackup} from '../../../autopilot/backup/check.js'
+import type {Backup} from '../../../autopilot/catalog/selection.js'
+import {formerAddressHint, knownBackups, listBackups} from '../../../autopilot/jobs/backups.js'
+import {copyTargets, primaryTarget, type Target} from '../../../autopilot/settings/target.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
+  static override description =
+    'The HELD BY column names the findings that exempt a backup from retention. A backup that is held as the baseline is kept for a while because files have started to disappear.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs
@@ -23,35 +25,34 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const services =
       argv.length === 0 ? all.filter(({backup, isGone}) => backup || isGone) : await this.named(all, argv as string[])
     const autopilot = await this.open()
-    const check = new BackupCheck(autopilot)
-    const listed = await fanOut(
-      services,
-      ({name}) => name,
-      (service) => check.list(service),
-      {parallel: 4},
-    )
-    const copies = await fanOut(
-      // What is not backed up any more still has its copies.
-      copyTargets({...autopilot.settings, services: services.map((one) => ({...one, backup: true}))}),
-      ({name}) => name,
-      (target) => autopilot.part(CopyChoice).list(target),
-      {parallel: 4},
-    )
-    for (const one of copies) if (!one.ok) await this.warning(`${one.target}: ${one.error.message}`)
-    for (const one of listed)
-      if (!one.ok) await this.warning(`${one.target}: ${one.error.message}; showing what was known before`)
-    const found = [
-      ...listed.flatMap((one): readonly FoundBackup[] => (one.ok ? one.value : autopilot.state.backups(one.target))),
-      ...copies.flatMap((one) => (one.ok ? one.value : [])),
-    ]
-    const rows = found.map(({from, id, notes, place, run, service, sizeBytes, state, time}) => ({
-      ...{service, time: new Date(time).toISOString(), sizeBytes, state, id, run, ...defined({from, place, notes})},
-    }))
-    for (const service of services) {
-      const elsewhere = check.elsewhere(service)
-      if (elsewhere !== undefined) this.note(elsewhere)
+    const {settings} = autopilot
+    const primaries = services.map((service) => primaryTarget(settings, service))
+    const backups: Backup[] = []
+    // The primary destination comes first, because a copy's destination is compared with it.
+    for (const targets of [primaries, copyTargets(settings, services)]) {
+      const list = (target: Target) => listBackups(autopilot, target, {withOthers: targets === primaries})
+      for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
+        if (!listed.ok) await this.warning(`${listed.target}: ${listed.error.message}; showing what was known before`)
+        backups.push(...(listed.ok ? listed.value : knownBackups(autopilot, targets[index]!)))
+      }
     }
 
+    // A copy on another Proxmox storage is also among the other backups of its guest.
+    const isListedAsCopy = ({from, id}: Backup): boolean =>
+      from !== undefined &&
+      backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)
+    const rows = backups
+      .filter((backup) => !isListedAsCopy(backup))
+      .map(({from, heldBy, id, notes, place, run, service, sizeBytes, state, time}) => ({
+        service,
+        time: new Date(time).toISOString(),
+        sizeBytes,
+        state,
+        id,
+        run,
+        ...defined({from, place, heldBy, notes}),
+      }))
+    for (const hint of primaries.flatMap((target) => formerAddressHint(autopilot, target) ?? [])) this.note(hint)
     return this.present(rows, {
       columns: [
         {key: 'service', whole: true},
@@ -59,6 +60,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'state'},
         {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},
+        {key: 'heldBy', header: 'HELD BY', whole: true, default: rows.some(({heldBy}) => heldBy !== undefined)},
         {key: 'from', default: rows.some(({from}) => from !== undefined)},
         {key: 'id', header: 'BACKUP', whole: true},
         {key: 'run', default: false},

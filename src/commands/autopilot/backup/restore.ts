@@ -1,35 +1,30 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
-import {ResultAsync} from 'neverthrow'
+import {ok, safeTry} from 'neverthrow'
 
+import type {Async} from '../../../autopilot/catalog/payload.js'
+import type {RestoreTarget} from '../../../autopilot/catalog/restorer.js'
+import type {Backup} from '../../../autopilot/catalog/selection.js'
+import {
+  backupFlags,
+  backupToRestore,
+  restorePath,
+  withCopies,
+  type RestoreCommand,
+} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
+import {RestoreRuns} from '../../../autopilot/jobs/restore.js'
+import {clearFolder, isEmptyOrNew} from '../../../autopilot/sources/restore-files.js'
+import {carryOut} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {defined} from '../../../domain/defined.js'
-import {backupFlags, chosenBackup, restoreGuest, restorePath, withCopies} from '../../../autopilot/cli/chosen-backup.js'
-import {fileRestoreText, filesText} from '../../../autopilot/cli/run-words.js'
-import {hasFiles} from '../../../autopilot/copies/chosen-files.js'
-import type {FoundBackup} from '../../../autopilot/backup/check.js'
-import {isGuestService} from '../../../autopilot/services/list.js'
-import type {ServiceSettings} from '../../../autopilot/settings/settings.js'
-import type {Autopilot} from '../../../autopilot/autopilot.js'
-import {emptyOut, FileRestore, isEmptyOrNew} from '../../../autopilot/backup/restore.js'
-import {RestoreRuns} from '../../../autopilot/backup/restore-runs.js'
-import {carryOut} from '../../../cli/change.js'
-
-interface RestoreFlags {
-  readonly to?: string | undefined
-  readonly path?: string | undefined
-  readonly as?: string | undefined
-  readonly backup?: string | undefined
-  readonly 'in-place': boolean
-  readonly yes: boolean
-  readonly 'dry-run': boolean
-}
+import {makePlan} from '../../../services/operation/plan.js'
 
 export default class AutopilotBackupRestore extends AutopilotCommand {
   static override summary = 'Restore a service from a backup.'
   static override description = [
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
+    'If files were lost or changed and an earlier backup is held for that reason, the command asks which backup to restore. Without a terminal, or with --yes or --json, it restores the latest backup and prints a warning.',
     'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
@@ -64,59 +59,51 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const {args, flags} = await this.parse(AutopilotBackupRestore)
     const [service] = await this.services([args.service])
     const autopilot = await this.open()
-    const backup = await chosenBackup(this, autopilot, service!, flags)
-    const restore = isGuestService(service!) ? this.restoreGuest : this.restoreFiles
-    return restore.call(this, autopilot, service!, backup, flags)
+    const context = {command: this, autopilot, service: service!, flags}
+    this.checkFlags(context)
+    const backup = await backupToRestore(context, !flags.yes && this.format !== 'json')
+    if (flags.path !== undefined) return restorePath(context, backup, flags.path)
+    const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
+    return this.restore(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})
   }
 
-  private async restoreFiles(
-    autopilot: Autopilot,
-    service: ServiceSettings,
-    backup: FoundBackup,
-    flags: RestoreFlags,
-  ): Promise<object> {
-    const {as, 'in-place': inPlace, path: wanted, to} = flags
-    if (as !== undefined) this.fail('usage', `--as cannot be used with files`, {hint: 'Use --to DIR'})
-    if (wanted !== undefined) return restorePath(this, autopilot, service, backup, {...flags, wanted})
-    if (to === undefined && !inPlace)
-      this.fail('usage', 'missing target', {hint: 'Use --to DIR for a copy, or --in-place'})
-    const target = to === undefined ? undefined : path.resolve(this.runtime.cwd, to)
-    const plan = await this.unwrap(
-      autopilot.part(FileRestore).plan(service, backup, {target, isNamed: flags.backup !== undefined}),
-    )
-    const {from, id} = backup
-    const isFresh = target !== undefined && isEmptyOrNew(target).isOk()
-    const runs = autopilot.part(RestoreRuns)
-    const apply: typeof plan.apply = (wait) =>
-      new ResultAsync(
-        withCopies(this, autopilot, {service, backup, flags}, async (one) => {
-          if (one !== backup && isFresh) await emptyOut(target, autopilot.programs)
-          return runs.recorded(plan, service, {from: one, inPlace, ...defined({target})}).apply(wait)
-        }),
-      )
-    return carryOut(this, {...plan, apply}, flags, {
-      planned: () => fileRestoreText(service, backup, target),
-      done: (done) =>
-        `${service.name}: restored ${done.backup}${target === undefined ? '' : ` to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`}`,
-      progress: `restore ${id}`,
-      nameKey: 'target',
-      ...(target === undefined && {
-        question: `Overwrite ${filesText(service)} with the backup ${id}${from === undefined ? '' : ` from ${from}`}?`,
-      }),
-    })
-  }
-
-  private async restoreGuest(
-    autopilot: Autopilot,
-    service: ServiceSettings,
-    backup: FoundBackup,
-    flags: RestoreFlags,
-  ): Promise<object> {
-    const {path: wanted, to} = flags
-    if (wanted !== undefined && hasFiles(service))
-      return restorePath(this, autopilot, service, backup, {...flags, wanted})
-    if (to !== undefined || wanted !== undefined)
+  private checkFlags({autopilot, flags, service}: RestoreCommand): void {
+    const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
+    if (flags.as !== undefined && !asNewGuest)
+      this.fail('usage', '--as cannot be used with files', {hint: 'Use --to DIR'})
+    const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
+    if (!isPossible)
       this.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
-    return restoreGuest(this, autopilot, service, backup, flags)
+  }
+
+  private async restore(context: RestoreCommand, chosen: Backup, where: RestoreTarget): Promise<object> {
+    const {autopilot, flags, service} = context
+    const {target} = where
+    const runs = autopilot.part(RestoreRuns)
+    const {backup, plan} = await this.unwrap(
+      withCopies(context, chosen, (from) =>
+        runs.preview(service, {...where, from}, flags.backup !== undefined).map((plan) => ({backup: from, plan})),
+      ),
+    )
+    const wasEmpty = target !== undefined && isEmptyOrNew(target)
+    let summary = ''
+    const restoreFrom = (from: Backup): Async<object> =>
+      safeTry(async function* () {
+        // The attempt with a damaged replica may have left incomplete files.
+        if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
+        const {summary: text, ...result} = yield* await runs.restore(service, {...where, from})
+        summary = text
+        return ok(result)
+      })
+
+    const {confirmation, preview, text, warnings} = plan
+    const apply = (): Async<object> => withCopies(context, backup, restoreFrom)
+    return carryOut(this, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
+      planned: () => text,
+      done: () => summary,
+      progress: `restore ${backup.id}`,
+      ...('target' in preview && {nameKey: 'target'}),
+      ...defined({question: confirmation?.question, answer: confirmation?.name}),
+    })
   }
 }

@@ -1,8 +1,9 @@
 import {Flags} from '@oclif/core'
 
 import {dryRunFlag} from '../../../cli/flags.js'
-import {CopyRuns} from '../../../autopilot/copies/runs.js'
-import {BackupRuns} from '../../../autopilot/backup/runs.js'
+import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
+import {BackupRuns} from '../../../autopilot/jobs/backup.js'
+import {withProblems} from '../../../autopilot/cli/findings.js'
 import {Monitor} from '../../../autopilot/monitoring/monitor.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/run-words.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
@@ -10,8 +11,8 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/co
 export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
   static override description = [
-    'Backs up each service, then verifies that the new backup is stored and complete. Backup verification fails if a disk, volume, path or database is empty or much smaller than in earlier backups.',
-    'After a backup is verified, old backups are deleted according to the retention policy. Backup failures are reported to your notification channels.',
+    'Backs up each service, verifies the new backup and compares it with the previous one. If many files were lost or a disk is missing, the autopilot opens a finding and holds the backup from before. If a disk, path or database is missing from the new backup, the command fails although the backup is kept.',
+    'New backups are then copied to the other destinations, and old backups are deleted according to the retention policy. Failures and findings are reported to your notification channels.',
     'To continue an interrupted backup run, use `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
@@ -26,7 +27,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     ...runFlags,
     'accept-changes': Flags.boolean({
       description:
-        'Back up even if the destination folder is empty, and accept backups that are much smaller than earlier backups.',
+        'Acknowledge the findings that were already reported for these services, and empty paths in a first backup. New findings are still reported.',
     }),
   }
 
@@ -37,17 +38,17 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
     const accept = flags['accept-changes']
     const services = await this.services(argv as string[])
-    const autopilot = await this.open(flags['dry-run'] ? 'read' : accept ? 'accept' : 'create')
+    const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
     if (flags['dry-run']) return this.preview(services, (service) => runs.preview(service), backupPreviewText)
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {
       const options = {accept, parallel: flags.parallel, signal: this.signal}
       const made = await runs.start(services, {...options, onDone})
       onPhase('copying')
-      const copied = await new CopyRuns(autopilot).follow(made, {...options, accept: false, confirm: this.confirm})
+      const copied = await new CopyRuns(autopilot).follow(made, options)
       // Warns if the next backups will not fit into their folder.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
-      return copied
+      return withProblems(copied)
     })
   }
 }

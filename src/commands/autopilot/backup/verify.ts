@@ -2,8 +2,8 @@ import {Flags} from '@oclif/core'
 
 import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
-import {BackupCheck} from '../../../autopilot/backup/check.js'
-import {CopyRuns} from '../../../autopilot/copies/runs.js'
+import {verifyTarget} from '../../../autopilot/jobs/scrub.js'
+import {primaryTarget} from '../../../autopilot/settings/target.js'
 import {textFlag} from '../../../cli/flags.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 
@@ -35,17 +35,17 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
     const {all, from} = flags
     const names = argv as string[]
     const services = await this.services(names)
-    const targets = from === undefined ? [] : await this.copies(names, from, true)
+    const copies = from === undefined ? undefined : await this.copies(names, from, true)
     const autopilot = await this.open()
-    const options = {parallel: 2, signal: this.signal}
+    const targets = copies ?? services.map((service) => primaryTarget(autopilot.settings, service))
     this.progress.start('read backups')
-    const results =
-      from === undefined
-        ? await fanOut(services, nameOf, (service) => autopilot.part(BackupCheck).verify(service, all), options)
-        : await fanOut(targets, nameOf, (target) => autopilot.part(CopyRuns).verify(target, all), options)
+    const results = await fanOut(targets, nameOf, (target) => verifyTarget(autopilot, target, all), {
+      parallel: 2,
+      signal: this.signal,
+    })
     this.progress.stop()
     await this.deliver(autopilot)
-    const isBad = results.some((one) => !one.ok && one.error.kind === 'check-failed')
+    const isBad = results.some((result) => !result.ok && result.error.kind === 'check-failed')
     return this.showAll(results, results.length, ({checked}, name) => `${name}: ${checked.length} checked`, {
       ...(isBad && {exitCode: EXIT_CODES['check-failed']}),
     })

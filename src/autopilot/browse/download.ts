@@ -1,0 +1,96 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {Readable} from 'node:stream'
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {Backup} from '../catalog/selection.js'
+import {failureOfProgram, type Programs} from '../programs/program.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {discardFolder, processFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
+import {tryFiles} from '../sources/unpack.js'
+import {freeBytes} from '../state/backup-folder.js'
+import {planPathRestore} from './chosen-files.js'
+
+export interface Download {
+  /** Name of the file, or of the archive that contains a folder. */
+  readonly name: string
+  /** Absent for archives. */
+  readonly sizeBytes?: number
+  /** Ends with an error if the download is incomplete. The caller must then abort its response. */
+  readonly content: Readable
+}
+
+/**
+ * How much of an archive is withheld until tar has succeeded, because tar also ends an incomplete archive properly. It exceeds
+ * the end marker with its padding, and is no multiple of 512, so that the rest never ends between two entries.
+ */
+const WITHHELD_BYTES = 2 * 10_240 + 1
+
+/**
+ * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has been read
+ * and checked. The folder is deleted when `content` closes.
+ * @param wanted absolute path in the backup
+ */
+export function download(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  wanted: string,
+): Async<Download> {
+  const {programs, state} = autopilot
+  return tryFiles(`write to ${TEMPORARY}`, () => processFolder(state)).andThen((folder) => {
+    const remove = (): Promise<void> => discardFolder(folder, programs)
+    const prepared = safeTry(async function* () {
+      const plan = yield* planPathRestore(autopilot, service, backup, {folder, wanted, isExact: true})
+      const {path: chosen, sizeBytes, target} = plan.preview
+      if (sizeBytes > (freeBytes(TEMPORARY) ?? 0)) {
+        return fail('no-capacity', `${chosen} has ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`, {
+          hint: `To restore it elsewhere: homelab autopilot backup restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
+        })
+      }
+
+      yield* plan.apply()
+      await unlockFiles(folder, programs)
+      const opened = yield* tryFiles(`read ${chosen}`, () => openDownload(target, programs))
+      opened.content.once('close', () => void remove())
+      return ok(opened)
+    })
+    return prepared.orTee(remove)
+  })
+}
+
+function openDownload(file: string, programs: Programs): Download {
+  const name = path.basename(file)
+  const stats = fs.lstatSync(file)
+  if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
+  // A symbolic link could point to any file on this machine, so it is sent as a link inside an archive.
+  return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
+}
+
+/** Packs a file or folder. Throws before the end of the archive if tar fails. */
+export async function* archiveOf(file: string, programs: Programs): AsyncGenerator<Uint8Array> {
+  const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${path.basename(file)}`]
+  const program = {command: 'tar', args}
+  const tar = programs.start(program)
+  let withheld = Buffer.alloc(0)
+  let isRead = false
+  try {
+    for await (const piece of tar.process.stdout) {
+      const pending = Buffer.concat([withheld, piece as Buffer])
+      withheld = pending.subarray(-WITHHELD_BYTES)
+      if (pending.length > WITHHELD_BYTES) yield pending.subarray(0, -WITHHELD_BYTES)
+    }
+
+    isRead = true
+  } finally {
+    if (!isRead) tar.stop()
+  }
+
+  const failed = failureOfProgram(program, await tar.ended)
+  if (failed !== undefined) throw new Error(failed.message)
+  yield withheld
+}

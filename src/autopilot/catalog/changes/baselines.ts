@@ -1,0 +1,93 @@
+import {DAY_MS} from '../../../domain/time/duration.js'
+import type {Hold} from '../records.js'
+import {type Comparison, type IndexedBackup, isGone, type Loss} from './compare.js'
+import {shortHash} from './paths.js'
+import {tallyTrees} from './trees.js'
+import {holdOn} from './wording.js'
+
+/** Each baseline costs a full backup at every destination. */
+const MAX_BASELINES = 2
+/** A loss that does not become large within this time is ordinary use. */
+const MAX_AGE_MS = 60 * DAY_MS
+/** The loss has stopped if it does not grow for this long. A weekly cleanup job must fit in. */
+const MAX_PAUSE_MS = 10 * DAY_MS
+const MIN_EDITS = 3
+const MAX_REMEMBERED_EDITS = 100
+
+export interface BaselineHistory {
+  /** Backups to keep without an alert, because a slow loss may have begun after them. */
+  readonly baselines: readonly Hold[]
+  /** For each baseline: how many of its files are lost, and when that number last grew. */
+  readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
+  /** Hashed paths of recently overwritten files. Overwriting them again loses nothing that was stable. */
+  readonly edited?: readonly string[]
+  /** The number of different files that were overwritten in the latest unbroken series of backups. */
+  readonly editStreak?: number
+}
+
+interface BaselineInput {
+  readonly history: BaselineHistory
+  readonly now: number
+  readonly previous: Hold | undefined
+  /** By run: the comparisons with the baselines and the previous backup, with only the losses that nothing explains. */
+  readonly unexplained: ReadonlyMap<string, Comparison>
+}
+
+/** Releases the baselines whose loss has stopped, and makes the previous backup a baseline if a loss may have begun. */
+export function nextBaselines({history, now, previous, unexplained}: BaselineInput): BaselineHistory {
+  const kept = history.baselines.flatMap((baseline) => {
+    const lost = unexplained.get(baseline.run)?.losses.length
+    return continuedBaseline(history, baseline, lost, now) ?? []
+  })
+
+  const latest = previous && unexplained.get(previous.run)
+  const edited = new Set(history.edited)
+  const losses = latest?.losses.filter((loss) => isGone(loss) || !edited.has(shortHash(loss.file.path))) ?? []
+  const edits = losses.filter((loss) => !isGone(loss))
+  const editStreak = history.editStreak ?? 0
+
+  // An older baseline may expire before a loss that begins now has added up, so it does not count as protection.
+  const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
+  const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
+  const uncovered = losses.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
+  // Without its file list, the previous backup is kept so that the comparison can be repeated.
+  const isNeeded = latest === undefined || maySlowLossBegin(latest.earlier, uncovered, MIN_EDITS - editStreak)
+  const hasSlot = kept.length < MAX_BASELINES || young.length === 0
+  if (previous !== undefined && isNeeded && hasSlot && !kept.some(({run}) => run === previous.run)) {
+    kept.push({...holdOn(previous), lost: latest?.losses.length ?? 0, grewAt: now})
+  }
+
+  const newEdits = edits.slice(0, MAX_REMEMBERED_EDITS).map(({file}) => shortHash(file.path))
+  return {
+    baselines: kept.map((baseline) => holdOn(baseline)),
+    progress: kept.map(({run, lost, grewAt}) => ({run, lost, grewAt})),
+    edited: [...newEdits, ...edited].slice(0, MAX_REMEMBERED_EDITS),
+    editStreak: edits.length > 0 || latest === undefined ? editStreak + edits.length : 0,
+  }
+}
+
+/**
+ * Returns a baseline with the progress of its loss; undefined if the loss has ended or stopped.
+ * @param measured the files or bytes that are lost now; undefined if the baseline could not be compared
+ */
+export function continuedBaseline(
+  {progress}: BaselineHistory,
+  baseline: Hold,
+  measured: number | undefined,
+  now: number,
+): (Hold & {readonly lost: number; readonly grewAt: number}) | undefined {
+  const before = progress?.find(({run}) => run === baseline.run) ?? {lost: 0, grewAt: now}
+  const lost = measured ?? before.lost
+  const grewAt = lost > before.lost ? now : before.grewAt
+  const isOver = measured === 0 || now - grewAt > MAX_PAUSE_MS || now - baseline.time > MAX_AGE_MS
+  return isOver ? undefined : {...holdOn(baseline), lost, grewAt}
+}
+
+/** True if some tree loses files fast enough to reach a large share before the baseline expires: about 1 % per backup. */
+function maySlowLossBegin(previous: IndexedBackup, losses: readonly Loss[], minEdits: number): boolean {
+  if (losses.length === 0) return false
+  return tallyTrees(previous.files.values(), losses, new Set()).some(({total, lost, gone}) => {
+    if (lost === 0 || lost * 100 < total) return false
+    return gone > 1 || lost >= minEdits || (gone === 1 && total >= 5 && total <= 50)
+  })
+}

@@ -1,0 +1,130 @@
+import type {FileEntry, Hold} from '../records.js'
+import {nameOf, withoutSuffix} from './paths.js'
+
+/** A file that shrinks below this share of its size has lost its contents. Vacuuming a database leaves more. */
+const TRUNCATED_SHARE = 0.25
+/** Smaller files, such as lock and state files, count as truncated only if they are empty. */
+const MIN_TRUNCATED_BYTES = 1024
+/** The name of a rotated file, such as `access.log.2.gz`, passes to another file of any size. */
+export const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
+
+/** The regular files and hard links of a backup, by path. */
+export type FileIndex = ReadonlyMap<string, FileEntry>
+
+export interface IndexedBackup extends Hold {
+  readonly files: FileIndex
+}
+
+/** A version of a file that an earlier backup has and the new backup lacks. */
+export interface Loss {
+  readonly file: FileEntry
+  /** `corrupted`: the contents changed, but the size and the modification time did not. */
+  readonly kind: 'corrupted' | 'deleted' | 'overwritten' | 'truncated'
+}
+
+export interface Comparison {
+  readonly earlier: IndexedBackup
+  readonly losses: readonly Loss[]
+  /** Files with a new path or new contents. */
+  readonly arrivals: readonly FileEntry[]
+}
+
+export function indexed({run, time}: Hold, entries: readonly FileEntry[]): IndexedBackup {
+  const files = new Map<string, FileEntry>()
+  for (const entry of entries) {
+    if (entry.type === 'file' || entry.type === 'link') files.set(entry.path, entry)
+  }
+  return {run, time, files}
+}
+
+/** An empty file has nothing to lose, and the contents of a hard link are listed under another name. */
+export function hasContents(file: FileEntry): boolean {
+  return file.type === 'file' && file.sizeBytes !== 0
+}
+
+export function isGone({kind}: Loss): boolean {
+  return kind === 'deleted' || kind === 'truncated'
+}
+
+/** True if `backup` has this version of the file. */
+export function contains(backup: IndexedBackup, file: FileEntry): boolean {
+  const other = backup.files.get(file.path)
+  return other !== undefined && isSame(file, other)
+}
+
+/**
+ * Lists the files of `earlier` whose contents are not in `current`. A moved file is not lost.
+ * @param modified the paths with changed contents, for lists without checksums; by default, size and modification time decide
+ */
+export function compare(earlier: IndexedBackup, current: IndexedBackup, modified?: ReadonlySet<string>): Comparison {
+  const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
+    if (before === undefined || after === undefined) return false
+    if (after.type === 'link') return true
+    if (modified === undefined || haveChecksums(before, after)) return isSame(before, after)
+    return !modified.has(before.path) && before.sizeBytes === after.sizeBytes
+  }
+  const departures = [...earlier.files.values()].filter(
+    (file) => hasContents(file) && !isKept(file, current.files.get(file.path)),
+  )
+  const arrivals = [...current.files.values()].filter(
+    (file) => hasContents(file) && !isKept(earlier.files.get(file.path), file),
+  )
+  const losses = withoutMoved(departures, arrivals, earlier).map((file) => ({
+    file,
+    kind: kindOfLoss(file, earlier, current),
+  }))
+  return {earlier, losses, arrivals}
+}
+
+function withoutMoved(departures: FileEntry[], arrivals: FileEntry[], earlier: IndexedBackup): FileEntry[] {
+  const useChecksums = [...departures, ...arrivals].every((file) => file.sha256 !== undefined)
+  // People keep the file type when they rename a file. Ransomware replaces it with its own.
+  const keyOf = ({modifiedAt, path, sha256, sizeBytes}: FileEntry) =>
+    useChecksums ? sha256 : `${sizeBytes} ${modifiedAt} ${typeOf(path)}`
+  // Ransomware may keep the size and the time when it overwrites x.jpg or replaces it with x.jpg.locked.
+  const mayBeEncrypted = (file: FileEntry): boolean => {
+    const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
+    return original !== undefined && hasSameMetadata(original, file)
+  }
+  const unclaimed = new Map<string | undefined, number>()
+  for (const file of arrivals) {
+    if (useChecksums || !mayBeEncrypted(file)) unclaimed.set(keyOf(file), (unclaimed.get(keyOf(file)) ?? 0) + 1)
+  }
+  return departures.filter((file) => {
+    const count = unclaimed.get(keyOf(file)) ?? 0
+    if (count > 0) unclaimed.set(keyOf(file), count - 1)
+    return count === 0
+  })
+}
+
+/** Returns the extension of a file, without the number of a rotated log. */
+function typeOf(path: string): string {
+  const extensions = nameOf(path).toLowerCase().split('.').slice(1)
+  return extensions.findLast((extension) => !/^\d+$/.test(extension)) ?? ''
+}
+
+function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedBackup): Loss['kind'] {
+  const after = current.files.get(before.path)
+  if (after === undefined) return 'deleted'
+  const {sizeBytes = 0, modifiedAt} = before
+  const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
+  if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
+  if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
+  // Times have whole seconds, so a file that was written during the earlier backup may have been written again unnoticed.
+  // If the clocks disagree, this exception does not apply, which costs one notice at most.
+  const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
+  // The snapshot of a SQLite database includes its write-ahead log, which does not touch the main file.
+  return wasInUse || current.files.has(`${before.path}-wal`) ? 'overwritten' : 'corrupted'
+}
+
+export function isSame(a: FileEntry, b: FileEntry): boolean {
+  return haveChecksums(a, b) ? a.sha256 === b.sha256 : hasSameMetadata(a, b)
+}
+
+function haveChecksums(a: FileEntry, b: FileEntry): boolean {
+  return a.sha256 !== undefined && b.sha256 !== undefined
+}
+
+function hasSameMetadata(a: FileEntry, b: FileEntry): boolean {
+  return a.sizeBytes === b.sizeBytes && a.modifiedAt === b.modifiedAt
+}

@@ -1,0 +1,178 @@
+import {counted} from '../../../domain/text/lines.js'
+import type {Component} from '../../settings/component.js'
+import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
+import {type Comparison, hasContents} from './compare.js'
+import {isWithinAny} from './paths.js'
+import {holdOn, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchanged} from './wording.js'
+
+export interface ComponentContext {
+  readonly service: string
+  readonly isGuest: boolean
+  /** The components of the new backup, with their counts. */
+  readonly components: readonly Component[]
+  readonly previous: Receipt | undefined
+  readonly findings: readonly Finding[]
+  /** The comparison with the previous backup, without volatile files. Absent if a file list is missing. */
+  readonly latest: Comparison | undefined
+  readonly comparisonWith: (hold: Hold) => Comparison | undefined
+  readonly isVolatile: (path: string) => boolean
+  /** True if the user has removed the path from the config file. */
+  readonly wasRemoved: (path: string) => boolean
+}
+
+export function pathsOf({name, paths}: Component): readonly string[] {
+  return paths ?? [name]
+}
+
+export function withCounts(component: Component, entries: readonly FileEntry[]): Component {
+  if (component.leftOut !== undefined) return component
+  const paths = pathsOf(component)
+  let files = 0
+  let sizeBytes = 0
+  for (const entry of entries) {
+    if (entry.type === 'directory' || !isWithinAny(entry.path, paths)) continue
+    // A link to an empty directory is an empty component.
+    if (entry.type === 'symlink' && paths.length > 1 && paths.includes(entry.path)) continue
+    files++
+    sizeBytes += entry.sizeBytes ?? 0
+  }
+  return {...component, files, sizeBytes}
+}
+
+/** Returns the name of the component that a finding is about, if it is about one. */
+export function componentOf({kind, subject, holds = []}: FindingDraft): string | undefined {
+  if (!kind.startsWith('component-')) return undefined
+  const hasRun = kind === 'component-missing' || (kind === 'component-empty' && holds.length > 0)
+  return hasRun ? pathOfSubject(subject) : subject
+}
+
+/** Returns the findings about components that apply now. */
+export function inspectComponents(context: ComponentContext): FindingDraft[] {
+  const {components, findings, previous} = context
+  const lasting = findings.filter((finding) => isOpen(finding) && stillApplies(finding, context))
+  const isReported = (name: string) => lasting.some((finding) => componentOf(finding) === name)
+  const present = components.flatMap((component) => {
+    if (component.problem !== undefined) return problemFinding(component, context)
+    if (isReported(component.name)) return []
+    return (component.leftOut === undefined ? emptyFinding : excludedFinding)(component, context) ?? []
+  })
+  const missing = (previous?.components ?? [])
+    .filter(({name}) => !components.some((component) => component.name === name) && !isReported(name))
+    .flatMap((component) => missingFinding(component, context) ?? [])
+  return [...lasting.map((finding) => unchanged(finding)), ...present, ...missing]
+}
+
+function stillApplies(finding: Finding, {components, comparisonWith}: ComponentContext): boolean {
+  const component = components.find(({name}) => name === componentOf(finding))
+  const [hold] = finding.holds ?? []
+  if (finding.kind === 'component-missing') return component === undefined || component.leftOut !== undefined
+  if (finding.kind === 'component-excluded') return component?.leftOut !== undefined && component.isIntended !== true
+  if (finding.kind !== 'component-empty') return false
+  if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
+  if (component === undefined || component.files === 0) return true
+  // New files on a bare mount point do not mean that the disk is back.
+  const comparison = comparisonWith(hold)
+  return comparison === undefined || hasLostMost(component, comparison)
+}
+
+function problemFinding(component: Component, context: ComponentContext): FindingDraft {
+  const {name, problem = '', remedy} = component
+  const recorded = context.findings.find(({kind, subject}) => kind === 'component-problem' && subject === name)
+  return {
+    kind: 'component-problem',
+    subject: name,
+    severity: 'problem',
+    message: `${quoted(name)} is not protected: ${quoted(problem)}`,
+    nextStep: retryStep(remedy ?? 'Fix the cause', context),
+    holds: recorded?.holds ?? lastHolds(name, context),
+  }
+}
+
+function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
+  const {name, leftOut = '', remedy, isIntended} = component
+  const {previous, isGuest} = context
+  // Old receipts of guests have no components if no disk was excluded. Other old receipts without components say nothing.
+  if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
+  if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
+  return {
+    kind: 'component-excluded',
+    subject: name,
+    severity: 'problem',
+    message: `${quoted(name)} is not in the backup: ${quoted(leftOut)}`,
+    nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it: ${remedy}`, context),
+    holds: lastHolds(name, context),
+  }
+}
+
+function emptyFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
+  const {name, files, identity, mayBeEmpty} = component
+  const {previous, latest} = context
+  if (files === undefined || mayBeEmpty || context.isVolatile(name)) return undefined
+  const before = earlierComponent(name, context)
+  const nextStep = retryStep('Check that its disk is mounted', context)
+  if (previous === undefined || before === undefined || before.leftOut !== undefined) {
+    if (files > 0 || (previous !== undefined && previous.components === undefined)) return undefined
+    return {kind: 'component-empty', subject: name, severity: 'problem', message: `${quoted(name)} is empty`, nextStep}
+  }
+  const {files: filesBefore = 0} = before
+  const isComparable = identity !== undefined && before.identity !== undefined
+  const mayBeOtherDisk = isComparable ? identity !== before.identity : files === 0
+  const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMost(before, latest)
+  if (!mayBeOtherDisk || !isLost) return undefined
+  const state = files === 0 ? 'is empty' : 'lost most of its files'
+  return {
+    kind: 'component-empty',
+    subject: subjectSince(name, previous),
+    severity: 'problem',
+    message: `${quoted(name)} ${state}, and its disk may be missing. It had ${counted(filesBefore, 'file')} before`,
+    nextStep,
+    holds: [holdOn(previous)],
+  }
+}
+
+function missingFinding(before: Component, context: ComponentContext): FindingDraft | undefined {
+  const {service, previous, latest, isGuest, components} = context
+  const {name, leftOut, mayBeEmpty, files} = before
+  if (previous === undefined || leftOut !== undefined || mayBeEmpty || files === 0) return undefined
+  const includedPaths = components.flatMap((other) => (other.leftOut === undefined ? pathsOf(other) : []))
+  const isLost = latest === undefined ? !isWithinAny(name, includedPaths) : hasLostMost(before, latest)
+  if (!isLost) return undefined
+  const isDeliberate = isGuest || context.wasRemoved(name)
+  return {
+    kind: 'component-missing',
+    subject: subjectSince(name, previous),
+    severity: isDeliberate ? 'notice' : 'problem',
+    message: `${quoted(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
+    nextStep: `To get it back, run: ${restoreCommand(service, previous, isGuest)}`,
+    holds: [holdOn(previous)],
+  }
+}
+
+function hasLostMost(component: Component, {earlier, losses}: Comparison): boolean {
+  const paths = pathsOf(component)
+  const deleted = losses.filter(({file, kind}) => kind === 'deleted' && isWithinAny(file.path, paths)).length
+  if (deleted === 0) return false
+  const files = [...earlier.files.values()].filter((file) => hasContents(file) && isWithinAny(file.path, paths))
+  return deleted * 2 > files.length
+}
+
+function earlierComponent(name: string, {previous}: ComponentContext): Component | undefined {
+  return previous?.components?.find((component) => component.name === name)
+}
+
+/** Returns the holds on the last backup that had the component. */
+function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
+  const {previous, findings, isGuest} = context
+  const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
+  if (previous === undefined || inherited.length > 0) return inherited
+  const before = earlierComponent(name, context)
+  // Old receipts of guests list only the excluded disks, and those of restic list nothing.
+  const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
+  const isUnknown = included === undefined || (isGuest && included.length === 0)
+  const hadIt = before === undefined ? isUnknown : before.leftOut === undefined
+  return hadIt ? [holdOn(previous)] : []
+}
+
+function retryStep(action: string, {service}: ComponentContext): string {
+  return `${action}. Then run: homelab autopilot backup run ${service}`
+}

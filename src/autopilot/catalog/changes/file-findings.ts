@@ -1,0 +1,188 @@
+import {counted} from '../../../domain/text/lines.js'
+import {isWithin} from '../../programs/compose-project.js'
+import type {FindingDraft, Hold} from '../records.js'
+import {type Comparison, contains, hasContents, isGone, type Loss} from './compare.js'
+import {commonTree, parentOf, withoutNumbers} from './paths.js'
+import {damagedTrees, tallyTrees} from './trees.js'
+import {vitalLosses} from './vital.js'
+import {holdOn, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
+
+/** A loss that needs more holds opens another finding, so that somebody hears about it. */
+const MAX_HOLDS = 4
+
+export interface FileContext {
+  readonly service: string
+  /** The paths of the components that are expected to have files. */
+  readonly roots: readonly string[]
+  readonly comparisonWith: (hold: Hold) => Comparison | undefined
+  /** True for files that are neither counted nor reported when they are compared with that backup. */
+  readonly isIgnored: (path: string, earlier: Hold) => boolean
+  readonly isRoutine: (loss: Loss) => boolean
+}
+
+/** Removes the losses that are ignored, routine, or already preserved by a hold of one of the findings. */
+export function unexplainedLosses(
+  comparison: Comparison,
+  findings: readonly FindingDraft[],
+  {comparisonWith, isIgnored, isRoutine}: FileContext,
+): Comparison {
+  const held = findings.map(({subject, holds = []}) => ({
+    tree: pathOfSubject(subject),
+    backups: holds.flatMap((hold) => comparisonWith(hold)?.earlier ?? []),
+  }))
+  const isHeld = ({file}: Loss) =>
+    held.some(({tree, backups}) => isWithin(file.path, tree) && backups.some((backup) => contains(backup, file)))
+  const losses = comparison.losses.filter(
+    (loss) => loss.kind !== 'corrupted' && !isIgnored(loss.file.path, comparison.earlier) && !isRoutine(loss),
+  )
+  return {...comparison, losses: losses.filter((loss) => !isHeld(loss))}
+}
+
+/**
+ * Adds the large losses to the open findings.
+ * @param comparisons with the previous backup and the baselines, newest first
+ */
+export function withLosses(
+  open: readonly FindingDraft[],
+  comparisons: readonly Comparison[],
+  context: FileContext,
+): FindingDraft[] {
+  let findings = [...open]
+  for (const comparison of comparisons) {
+    for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
+      const tree = isOneOfMany(damaged, comparison, findings) ? parentOf(damaged) : damaged
+      findings = withFinding(findings, lossFinding(tree, comparison, context))
+      // Other backups may have lost files that this one lacks: older ones if the loss began slowly, newer ones if files arrived.
+      for (const other of comparisons) {
+        const {losses} = unexplainedLosses(other, findings, context)
+        const isNeeded = losses.some(
+          (loss) => isWithin(loss.file.path, tree) && !isRepeatedEdit(loss, other, comparison),
+        )
+        if (isNeeded) findings = withFinding(findings, lossFinding(tree, other, context))
+      }
+    }
+  }
+  return findings.map((finding) => recounted(finding, context))
+}
+
+/** Adds files whose contents changed since `previous` although their size and modification time did not. */
+export function withCorruption(
+  open: readonly FindingDraft[],
+  paths: readonly string[],
+  previous: Hold,
+  {service, comparisonWith}: FileContext,
+): FindingDraft[] {
+  const versionOf = (path: string) => comparisonWith(previous)?.earlier.files.get(path)
+  const isHeld = (path: string) =>
+    open.some(({kind, subject, holds = []}) => {
+      const file = versionOf(path)
+      if (kind !== 'files-corrupted' || file === undefined || !isWithin(path, pathOfSubject(subject))) return false
+      return holds.flatMap((hold) => comparisonWith(hold)?.earlier ?? []).some((backup) => contains(backup, file))
+    })
+  const [example] = paths
+  if (example === undefined || paths.every((path) => isHeld(path))) return [...open]
+  // Damage that spreads is reported for all of its files together, so that it does not alert every night.
+  const earlierTrees = open.filter(({kind}) => kind === 'files-corrupted').map(({subject}) => pathOfSubject(subject))
+  const tree = commonTree([...paths, ...earlierTrees])
+  const files = paths.length === 1 ? quoted(example) : `${counted(paths.length, 'file')}, such as ${quoted(example)},`
+  return withFinding(open, {
+    kind: 'files-corrupted',
+    subject: subjectSince(tree, previous),
+    severity: 'notice',
+    message: `${files} changed without a new size or modification time. The disk may be failing`,
+    nextStep: `Check the disk. To get the earlier contents, run: ${restoreCommand(service, previous)}`,
+    holds: [holdOn(previous)],
+  })
+}
+
+function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDraft[], context: FileContext): string[] {
+  const unexplained = unexplainedLosses(comparison, findings, context)
+  if (unexplained.losses.length === 0) return []
+  const {earlier} = comparison
+  // Files whose loss is explained must not dilute the loss of the others.
+  const explained = new Set(comparison.losses.map(({file}) => file))
+  for (const {file} of unexplained.losses) explained.delete(file)
+  const all = [...earlier.files.values()].filter((file) => hasContents(file) && !context.isIgnored(file.path, earlier))
+  const files = all.filter((file) => !explained.has(file))
+  return damagedTrees(tallyTrees(files, unexplained.losses, vitalLosses(unexplained, all, context.roots)))
+}
+
+/** True if the siblings of a directory are going one after the other, as daily folders do. Their parent is then reported once. */
+function isOneOfMany(tree: string, {earlier, arrivals}: Comparison, findings: readonly FindingDraft[]): boolean {
+  if (earlier.files.has(tree)) return false
+  const parent = parentOf(tree)
+  const series = withoutNumbers(tree)
+  const reported = findings.filter(({kind}) => kind === 'files-lost').map(({subject}) => pathOfSubject(subject))
+  if (reported.includes(tree)) return false
+  const siblings = reported.filter((path) => parentOf(path) === parent)
+  if (siblings.length > 1 || siblings.some((path) => withoutNumbers(path) === series)) return true
+
+  const newDirectories = new Set(arrivals.map(({path}) => parentOf(path)))
+  for (const path of earlier.files.keys()) newDirectories.delete(parentOf(path))
+  return [...newDirectories].some((path) => parentOf(path) === parent && withoutNumbers(path) === series)
+}
+
+/** Another version of a file that keeps changing is not worth a hold of its own. */
+function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
+  return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
+}
+
+/** Adds the hold of `draft` to an open finding about the same tree, or else adds the draft. */
+function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): FindingDraft[] {
+  const {kind, subject, holds: added = []} = draft
+  const related = findings.filter(
+    (finding) => finding.kind === kind && isWithin(pathOfSubject(subject), pathOfSubject(finding.subject)),
+  )
+  const isHeld = related.some(({holds = []}) => holds.some(({run}) => run === added[0]?.run))
+  if (isHeld) return [...findings]
+  const extended = related.find(({holds = []}) => holds.length < MAX_HOLDS)
+  if (extended === undefined) return [...findings, draft]
+  return findings.map((finding) =>
+    finding === extended ? {...finding, holds: [...(finding.holds ?? []), ...added]} : finding,
+  )
+}
+
+/** Describes the loss against the held backup that has most of the lost files, and puts that hold first. */
+function recounted(finding: FindingDraft, context: FileContext): FindingDraft {
+  if (finding.kind !== 'files-lost') return finding
+  const tree = pathOfSubject(finding.subject)
+  const {holds = []} = finding
+  const [best] = holds
+    .flatMap((hold) => context.comparisonWith(hold) ?? [])
+    .map((comparison) => ({comparison, lost: lossesIn(tree, comparison, context).length}))
+    .sort((a, b) => b.lost - a.lost)
+  if (best === undefined || best.lost === 0) return finding
+  const {message, nextStep} = lossFinding(tree, best.comparison, context)
+  const {earlier} = best.comparison
+  return {...finding, message, nextStep, holds: [holdOn(earlier), ...holds.filter(({run}) => run !== earlier.run)]}
+}
+
+function lossesIn(tree: string, {losses, earlier}: Comparison, {isIgnored}: FileContext): Loss[] {
+  return losses.filter(({file}) => isWithin(file.path, tree) && !isIgnored(file.path, earlier))
+}
+
+function lossFinding(tree: string, comparison: Comparison, context: FileContext): FindingDraft {
+  const {earlier} = comparison
+  const total = [...earlier.files.values()].filter((file) => hasContents(file) && isWithin(file.path, tree)).length
+  return {
+    kind: 'files-lost',
+    subject: subjectSince(tree, earlier),
+    severity: 'notice',
+    message: lossMessage(tree, lossesIn(tree, comparison, context), total),
+    nextStep: `To get the files back, run: ${restoreCommand(context.service, earlier)}`,
+    holds: [holdOn(earlier)],
+  }
+}
+
+function lossMessage(tree: string, losses: readonly Loss[], total: number): string {
+  const deleted = losses.filter(({kind}) => kind === 'deleted').length
+  const example = losses.find((loss) => isGone(loss)) ?? losses[0]
+  if (example === undefined || example.file.path === tree) {
+    return `${quoted(tree)} ${deleted > 0 ? 'was deleted' : 'lost most of its contents'}`
+  }
+  const share = `${losses.length} of ${counted(total, 'file')}`
+  const name = quoted(example.file.path.slice(tree.length).replace(/^\//, ''))
+  if (deleted === losses.length) return `${quoted(tree)} lost ${share}, such as ${name}`
+  const change = deleted === 0 ? 'overwritten' : 'deleted or overwritten'
+  return `${share} in ${quoted(tree)} ${losses.length === 1 ? 'was' : 'were'} ${change}, such as ${name}`
+}

@@ -1,0 +1,199 @@
+import {isWithin} from '../../programs/compose-project.js'
+import type {Component} from '../../settings/component.js'
+import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
+import {type BaselineHistory, nextBaselines} from './baselines.js'
+import {compare, type Comparison, hasContents, type Loss} from './compare.js'
+import {componentOf, pathsOf} from './components.js'
+import {type FileContext, unexplainedLosses, withCorruption, withLosses} from './file-findings.js'
+import {isWithinAny, shortHash, withoutSuffix} from './paths.js'
+import {grouping, learn, type ReportedTree, type Turnover, unlearn} from './routine.js'
+import {isOpen, pathOfSubject, unchanged} from './wording.js'
+
+const MAX_REPORTED_TREES = 20
+const MAX_REWRITTEN_FILES = 200
+
+export interface FileHistory extends BaselineHistory {
+  readonly turnovers?: readonly Turnover[]
+  /** The run whose losses `turnovers` counted last. If it stands in for a damaged backup, they must not count twice. */
+  readonly learnedFrom?: string
+  readonly reportedTrees?: readonly ReportedTree[]
+  /** Trees whose loss the user has acknowledged. Backups from before `time` no longer count for them. */
+  readonly accepted?: readonly {readonly path: string; readonly time: number}[]
+  /** Hashed paths of files that changed without a new modification time. If that happens again, a program writes them that way. */
+  readonly rewritten?: readonly string[]
+  /** Components that have been empty, such as an inbox. It is normal for them to lose their only few files. */
+  readonly onceEmpty?: readonly string[]
+}
+
+interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | 'service'> {
+  readonly isVolatile: (path: string) => boolean
+  readonly now: number
+  readonly previous: Receipt | undefined
+  readonly components: readonly Component[]
+  readonly history: FileHistory
+  readonly findings: readonly Finding[]
+  /** The findings about components that apply now. Their files are not reported a second time. */
+  readonly componentFindings: readonly FindingDraft[]
+}
+
+/** Returns the findings about lost and corrupted files that apply now. */
+export function inspectFiles(input: FileInput): {findings: FindingDraft[]; history: FileHistory} {
+  const {now, previous, history, comparisonWith} = input
+  const accepted = acceptedTrees(input)
+  const onceEmpty = input.components
+    .filter(({name, files}) => files === 0 || history.onceEmpty?.includes(name))
+    .map(({name}) => name)
+  const latest = previous && comparisonWith(previous)
+
+  const recorded = input.findings.filter((finding) => isAboutFiles(finding) && isOpen(finding))
+  const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
+  const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchanged(finding))
+
+  // Restoring files overwrites their damaged versions, which is not another loss.
+  const restored = resolved.flatMap((finding) => heldFiles(finding, input))
+  const restoredPaths = new Set(restored.map(({path}) => path))
+  const isRestoring = ({file}: Loss) => restoredPaths.has(file.path) || restoredPaths.has(withoutSuffix(file.path))
+  const context = fileContext({...input, isRoutine: (loss) => isRestoring(loss) || input.isRoutine(loss)}, accepted)
+
+  const rewritten = new Set(history.rewritten)
+  const ordinary = latest && withRewrites(latest, rewritten)
+  const comparisons = referenceBackups(input).flatMap(
+    (hold) => (hold.run === previous?.run ? ordinary : comparisonWith(hold)) ?? [],
+  )
+  let findings = withLosses(open, comparisons, context)
+
+  const corrupted = (latest?.losses ?? [])
+    .filter(({kind, file}) => kind === 'corrupted' && !input.isVolatile(file.path) && !restoredPaths.has(file.path))
+    .map(({file}) => file.path)
+    .filter((path) => !rewritten.has(shortHash(path)))
+  if (previous !== undefined) findings = withCorruption(findings, corrupted, previous, context)
+  for (const path of corrupted.slice(0, MAX_REWRITTEN_FILES)) rewritten.add(shortHash(path))
+  if (rewritten.size > 0) for (const path of restoredPaths) rewritten.delete(shortHash(path))
+
+  const reportedTrees = withReportedTrees(history.reportedTrees ?? [], findings, context)
+  const groupsOf = grouping(reportedTrees)
+  let turnovers = history.turnovers ?? []
+  if (latest !== undefined && latest.earlier.run !== history.learnedFrom) {
+    turnovers = learn(turnovers, groupsOf, latest, now - latest.earlier.time)
+  }
+
+  const unexplained = new Map(
+    comparisons.map((comparison) => [comparison.earlier.run, unexplainedLosses(comparison, findings, context)]),
+  )
+  const baselines = nextBaselines({history, now, previous, unexplained})
+  return {
+    findings,
+    history: {
+      ...baselines,
+      turnovers: unlearn(turnovers, groupsOf, restored),
+      learnedFrom: latest?.earlier.run ?? history.learnedFrom ?? '',
+      reportedTrees,
+      accepted: accepted.filter(({time}) => baselines.baselines.some((baseline) => baseline.time < time)),
+      rewritten: [...rewritten].slice(-MAX_REWRITTEN_FILES),
+      onceEmpty,
+    },
+  }
+}
+
+export function isAboutFiles({kind}: FindingDraft): boolean {
+  return kind === 'files-lost' || kind === 'files-corrupted'
+}
+
+/** Counts a repeated change without a new modification time as an ordinary edit, which is reported if it affects many files. */
+function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
+  const losses = comparison.losses.map((loss): Loss =>
+    loss.kind === 'corrupted' && rewritten.has(shortHash(loss.file.path)) ? {...loss, kind: 'overwritten'} : loss,
+  )
+  return {...comparison, losses}
+}
+
+function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accepted']>): FileContext {
+  const {service, comparisonWith, isRoutine, isVolatile, previous, history, findings} = input
+  const isAcknowledged = (draft: FindingDraft) =>
+    findings.some((finding) => !isOpen(finding) && finding.kind === draft.kind && finding.subject === draft.subject)
+  const reportedPaths = input.componentFindings
+    .filter((draft) => (draft.holds ?? []).length > 0 && !isAcknowledged(draft))
+    .flatMap((draft) => pathsOfFinding(draft, input))
+  const roots = (previous?.components ?? input.components)
+    .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
+    .flatMap((component) => pathsOf(component))
+  return {
+    service,
+    roots,
+    comparisonWith,
+    isRoutine,
+    isIgnored: (path, earlier) =>
+      isVolatile(path) ||
+      isWithinAny(path, reportedPaths) ||
+      accepted.some((tree) => earlier.time < tree.time && isWithin(path, tree.path)),
+  }
+}
+
+/** Returns the backups that losses are measured against, newest first. */
+function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
+  // A disk may come back with only some of its files, so the hold of its finding is compared once more before it ends.
+  const ending = findings
+    .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
+    .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
+    .flatMap(({holds = []}) => holds)
+  const holds = [...history.baselines, ...ending, ...(previous === undefined ? [] : [previous])]
+  return [...new Map(holds.map((hold) => [hold.run, hold])).values()].sort((a, b) => b.time - a.time)
+}
+
+/** An acknowledgement accepts the state of the previous backup, which is the one that the user was told about. */
+function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
+  const {previous, history, findings} = input
+  // An acknowledged `component-problem` stays recorded while it lasts, and must not hide slow losses for all that time.
+  const paths = findings
+    .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
+    .flatMap((finding) => pathsOfFinding(finding, input))
+  const earlier = (history.accepted ?? []).filter(({path}) => !paths.includes(path))
+  return [...earlier, ...paths.map((path) => ({path, time: previous?.time ?? 0}))]
+}
+
+function pathsOfFinding(finding: FindingDraft, {components, previous}: FileInput): readonly string[] {
+  if (finding.kind === 'files-lost') return [pathOfSubject(finding.subject)]
+  const name = componentOf(finding)
+  if (name === undefined) return []
+  const versions = [...components, ...(previous?.components ?? [])].filter((component) => component.name === name)
+  return [name, ...versions.flatMap((component) => pathsOf(component))]
+}
+
+function areFilesBack(finding: Finding, latest: Comparison | undefined, input: FileInput): boolean {
+  const tree = pathOfSubject(finding.subject)
+  const {holds = []} = finding
+  const hasLoss = ({losses}: Comparison) =>
+    losses.some(({file}) => isWithin(file.path, tree) && !input.isVolatile(file.path))
+  const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
+  if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
+  if (heldFiles(finding, input).every(({sha256}) => sha256 !== undefined)) return true
+  // Without checksums, an overwritten file with its old size and time looks intact. Only a visible return counts.
+  if (latest === undefined || finding.kind === 'files-corrupted') return false
+  return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
+}
+
+function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): FileEntry[] {
+  const tree = pathOfSubject(subject)
+  return holds
+    .flatMap((hold) => [...(comparisonWith(hold)?.earlier.files.values() ?? [])])
+    .filter((file) => hasContents(file) && isWithin(file.path, tree))
+}
+
+function withReportedTrees(
+  known: readonly ReportedTree[],
+  findings: readonly FindingDraft[],
+  {comparisonWith}: FileContext,
+): ReportedTree[] {
+  const trees = [...known]
+  for (const {kind, subject, holds: [hold] = []} of findings) {
+    const path = pathOfSubject(subject)
+    const comparison = hold && comparisonWith(hold)
+    if (kind !== 'files-lost' || comparison === undefined || trees.some((tree) => tree.path === path)) continue
+    const deleted = new Set(comparison.losses.filter((loss) => loss.kind === 'deleted').map(({file}) => file))
+    const survivors = [...comparison.earlier.files.values()].filter(
+      (file) => isWithin(file.path, path) && !deleted.has(file),
+    )
+    trees.push({path, stableUntil: survivors.reduce((max, {modifiedAt = 0}) => Math.max(max, modifiedAt), 0)})
+  }
+  return trees.slice(-MAX_REPORTED_TREES)
+}

@@ -1,0 +1,79 @@
+import {formatSize} from '../../../domain/text/size.js'
+import type {Component} from '../../settings/component.js'
+import type {FindingDraft, Receipt} from '../records.js'
+import {type BaselineHistory, continuedBaseline} from './baselines.js'
+import type {ComponentContext} from './components.js'
+import {holdOn, isOpen, restoreCommand, subjectSince, unchanged} from './wording.js'
+
+/** The size of a guest backup varies by a few percent from night to night. */
+const NORMAL_SHARE = 0.96
+
+interface GuestInput extends ComponentContext {
+  readonly now: number
+  readonly sizeBytes: number
+  readonly history: BaselineHistory
+  readonly earlier: readonly Receipt[]
+}
+
+/** A guest that was created again under the same name or VMID must not push out the backups of the old one. */
+export function inspectIdentity({components, findings, previous, service}: ComponentContext): FindingDraft[] {
+  const open = findings
+    .filter((finding) => finding.kind === 'guest-replaced' && isOpen(finding))
+    .map((finding) => unchanged(finding))
+  const [before, after] = [identifiersOf(previous?.components ?? []), identifiersOf(components)]
+  const isReplaced = before.length > 0 && after.length > 0 && !before.some((identifier) => after.includes(identifier))
+  if (previous === undefined || !isReplaced) return open
+  const subject = subjectSince(service, previous)
+  const draft: FindingDraft = {
+    kind: 'guest-replaced',
+    subject,
+    severity: 'notice',
+    message: 'The guest has another UUID or MAC address than in the previous backup, so it may be a new guest',
+    nextStep: `If data is missing, run: ${restoreCommand(service, previous, true)}`,
+    holds: [holdOn(previous)],
+  }
+  return [...open.filter((finding) => finding.subject !== subject), draft]
+}
+
+function identifiersOf(components: readonly Component[]): string[] {
+  return components.flatMap(({identity}) => identity?.split(' ') ?? [])
+}
+
+/** Guests have no file lists, so their size is the only sign of a loss. A baseline makes a slow loss add up. */
+export function inspectSize(input: GuestInput): {findings: FindingDraft[]; history: BaselineHistory} {
+  const {earlier, findings, history, now, previous, service, sizeBytes} = input
+  // A size that grows again does not prove that the data is back.
+  const open = findings
+    .filter((finding) => finding.kind === 'size-dropped' && isOpen(finding))
+    .map((finding) => unchanged(finding))
+  const baselines = history.baselines.flatMap(({run}) => earlier.find((receipt) => receipt.run === run) ?? [])
+  const shrunk = [...baselines, ...(previous === undefined ? [] : [previous])].filter(
+    (receipt) => sizeBytes < receipt.sizeBytes * NORMAL_SHARE,
+  )
+  const [largest] = shrunk.toSorted((a, b) => b.sizeBytes - a.sizeBytes)
+  const released = {...history, baselines: [], progress: []}
+  if (largest === undefined) return {findings: open, history: released}
+
+  if (sizeBytes * 2 < largest.sizeBytes) {
+    const draft: FindingDraft = {
+      kind: 'size-dropped',
+      subject: subjectSince(service, largest),
+      severity: 'notice',
+      message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
+      nextStep: `If data is missing, run: ${restoreCommand(service, largest, true)}`,
+      holds: [holdOn(largest)],
+    }
+    return {findings: [...open.filter(({subject}) => subject !== draft.subject), draft], history: released}
+  }
+
+  // A slow loss that continues after it was reported needs no further hold.
+  const candidates = open.length > 0 ? [] : shrunk
+  const [kept] = candidates.flatMap((receipt) => {
+    // The largest loss so far counts, so that a size that goes up and down does not look like a growing loss.
+    const recorded = history.progress?.find(({run}) => run === receipt.run)?.lost ?? 0
+    return continuedBaseline(history, receipt, Math.max(recorded, receipt.sizeBytes - sizeBytes), now) ?? []
+  })
+  if (kept === undefined) return {findings: open, history: released}
+  const {grewAt, lost, run} = kept
+  return {findings: open, history: {...history, baselines: [holdOn(kept)], progress: [{run, lost, grewAt}]}}
+}

@@ -1,0 +1,84 @@
+import {createHash} from 'node:crypto'
+import {isWithin} from '../../programs/compose-project.js'
+import type {FileEntry} from '../records.js'
+
+export function parentOf(path: string): string {
+  return path.slice(0, Math.max(1, path.lastIndexOf('/')))
+}
+
+export function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
+}
+
+/** Turns `x.jpg.locked` into `x.jpg`. Keeps the number of a rotated log. */
+export function withoutSuffix(path: string): string {
+  return path.replace(/\.(?!\d+$)[^./]+$/, '')
+}
+
+export function isWithinAny(path: string, trees: readonly string[]): boolean {
+  return trees.some((tree) => isWithin(path, tree))
+}
+
+/** Returns the deepest path that contains all of `paths`. */
+export function commonTree(paths: readonly string[]): string {
+  let tree = paths[0] ?? '/'
+  for (const path of paths) {
+    while (tree.length > 1 && !isWithin(path, tree)) tree = parentOf(tree)
+  }
+  return tree
+}
+
+/** Replaces counters, dates and hashes, so that `cameras/2026-01-31` and `cameras/2026-02-01` become equal. */
+export function withoutNumbers(path: string): string {
+  return path
+    .split('/')
+    .map((name) => (/^[\da-f-]{2,}$/i.test(name) ? '#' : name.replaceAll(/\d+/g, '#')))
+    .join('/')
+}
+
+/** Returns a key of fixed length for the history, however long the text is. */
+export function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16)
+}
+
+export function memoized<T>(compute: (key: string) => T): (key: string) => T {
+  const results = new Map<string, T>()
+  return (key) => {
+    if (!results.has(key)) results.set(key, compute(key))
+    return results.get(key) as T
+  }
+}
+
+/** SQLite's journals are gone whenever their database is closed. */
+const JOURNAL = /-(?:journal|shm|wal)$/
+
+/**
+ * Returns a test for paths whose changes are never reported: journals, directories with a `CACHEDIR.TAG`, and `patterns`.
+ * @param patterns absolute paths, or names that match at any depth; `*` and `?` match within one name
+ * @param previous tags count only if the previous backup had them, so that a new tag cannot hide a loss
+ */
+export function volatileTest(patterns: readonly string[], previous: readonly FileEntry[]): (path: string) => boolean {
+  const tagged = new Set(previous.filter(({path}) => path.endsWith('/CACHEDIR.TAG')).map(({path}) => parentOf(path)))
+  const tagLengths = new Set([...tagged].map((path) => path.length))
+  const isTagged = memoized((directory) => {
+    for (let end = directory.length; end > 0; end = directory.lastIndexOf('/', end - 1)) {
+      if (tagLengths.has(end) && tagged.has(directory.slice(0, end))) return true
+    }
+    return false
+  })
+  const expressions = patterns.map((pattern) => expressionOf(pattern))
+  return (path) =>
+    JOURNAL.test(path) ||
+    tagged.has(path) ||
+    isTagged(parentOf(path)) ||
+    expressions.some((expression) => expression.test(path))
+}
+
+function expressionOf(pattern: string): RegExp {
+  const source = pattern
+    .replace(/\/+$/, '')
+    .replaceAll(/[$()+.[\\\]^{|}]/g, String.raw`\$&`)
+    .replaceAll('?', '[^/]')
+    .replaceAll(/\*+/g, (stars) => (stars.length > 1 ? '.*' : '[^/]*'))
+  return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 's')
+}

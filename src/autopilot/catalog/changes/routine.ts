@@ -1,0 +1,141 @@
+import {DAY_MS} from '../../../domain/time/duration.js'
+import {isWithin} from '../../programs/compose-project.js'
+import type {FileEntry} from '../records.js'
+import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from './compare.js'
+import {memoized, nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
+
+/**
+ * Losses are routine once a group has lost this many times the files it ever had at once. Losing files only once, however
+ * slowly, cannot reach that: files must arrive and go again.
+ */
+const ROUTINE_TURNOVER = 1.5
+/** A single night is not routine if it loses this many times more files than any night before. */
+const MAX_BURST_FACTOR = 3
+const LOSS_HALF_LIFE_MS = 90 * DAY_MS
+const PEAK_HALF_LIFE_MS = 365 * DAY_MS
+const MAX_GROUPS = 1000
+
+/** How many files of a group have been lost. All numbers fade with time. */
+export interface Turnover {
+  readonly group: string
+  readonly lost: number
+  /** The most files that were lost between two backups. */
+  readonly burst: number
+  /** The most files that the group had at once. */
+  readonly peak: number
+}
+
+/** A tree in which a loss was reported. Its newer files form one group, because names may never repeat, as in a download folder. */
+export interface ReportedTree {
+  readonly path: string
+  /** The newest modification time among the files that survived the loss, in seconds. Files up to that time are not in the group. */
+  readonly stableUntil: number
+}
+
+/** Assigns files to groups: the files of one type in one directory, or in directories whose names differ only in numbers. */
+export type Grouping = (file: FileEntry, isGone: boolean) => string[]
+
+export function grouping(reported: readonly ReportedTree[]): Grouping {
+  const seriesOf = memoized(withoutNumbers)
+  const hashOf = memoized(shortHash)
+  return ({path, modifiedAt = 0}, gone) => {
+    const extension = /\.[^.]{1,8}$/.exec(nameOf(path))?.[0].replaceAll(/\d+/g, '#') ?? ''
+    const groups = [hashOf(`${gone ? 'gone' : 'overwritten'} ${seriesOf(parentOf(path))}/${extension}`)]
+    for (const tree of gone ? reported : []) {
+      if (modifiedAt > tree.stableUntil && isWithin(path, tree.path)) groups.push(hashOf(`tree ${tree.path}`))
+    }
+    return groups
+  }
+}
+
+/** Returns a test for routine losses. `latest` is the comparison with the previous backup, which reveals unusual bursts. */
+export function routineTest(
+  turnovers: readonly Turnover[],
+  groupsOf: Grouping,
+  latest: Comparison | undefined,
+): (loss: Loss) => boolean {
+  const routine = new Set<string>()
+  const counts = countLosses(latest?.losses ?? [], groupsOf)
+  const sizes = countFiles(latest, groupsOf, new Set(turnovers.map(({group}) => group)))
+  for (const {group, lost, burst, peak} of turnovers) {
+    const isUsual = (counts.get(group) ?? 0) <= Math.ceil(burst) * MAX_BURST_FACTOR
+    if (isUsual && lost >= Math.max(peak, sizes.get(group) ?? 0) * ROUTINE_TURNOVER) routine.add(group)
+  }
+  const rotated = rotatedSeries(latest)
+  return (loss) =>
+    (loss.kind === 'overwritten' && rotated.has(loss.file.path.replace(ROTATED, ''))) ||
+    (routine.size > 0 && groupsOf(loss.file, isGone(loss)).some((group) => routine.has(group)))
+}
+
+/** Returns the paths, such as `/var/log/syslog`, of which a numbered file has passed its contents on to the next number. */
+function rotatedSeries(latest: Comparison | undefined): Set<string> {
+  const rotated = new Set<string>()
+  for (const file of latest?.arrivals ?? []) {
+    const suffix = ROTATED.exec(file.path)?.[0]
+    if (suffix === undefined) continue
+    const series = file.path.slice(0, -suffix.length)
+    const before = latest?.earlier.files.get(series + suffix.replace(/\d+/, (number) => String(Number(number) - 1)))
+    const replaced = latest?.earlier.files.get(file.path)
+    // Without checksums, files of equal size and time look alike although they were overwritten in place.
+    if (before !== undefined && isSame(before, file) && !(replaced && isSame(replaced, file))) rotated.add(series)
+  }
+  return rotated
+}
+
+/** Adds the losses since the previous backup, which was made `elapsedMs` ago. */
+export function learn(
+  turnovers: readonly Turnover[],
+  groupsOf: Grouping,
+  latest: Comparison,
+  elapsedMs: number,
+): Turnover[] {
+  const known = new Map(turnovers.map((turnover) => [turnover.group, turnover]))
+  const counts = countLosses(latest.losses, groupsOf)
+  const groups = new Set([...known.keys(), ...counts.keys()])
+  const sizes = countFiles(latest, groupsOf, groups)
+  const faded = (value: number, halfLifeMs: number) => value * 0.5 ** (Math.max(0, elapsedMs) / halfLifeMs)
+  return [...groups]
+    .map((group) => {
+      const {lost, burst, peak} = known.get(group) ?? {lost: 0, burst: 0, peak: 0}
+      const count = counts.get(group) ?? 0
+      return {
+        group,
+        lost: faded(lost, LOSS_HALF_LIFE_MS) + count,
+        burst: Math.max(faded(burst, PEAK_HALF_LIFE_MS), count),
+        peak: Math.max(faded(peak, PEAK_HALF_LIFE_MS), sizes.get(group) ?? 0),
+      }
+    })
+    .filter(({lost}) => lost >= 0.5)
+    .sort((a, b) => b.lost - a.lost)
+    .slice(0, MAX_GROUPS)
+}
+
+/** Forgets the losses of files that were restored: restoring them shows that their loss was not routine. */
+export function unlearn(
+  turnovers: readonly Turnover[],
+  groupsOf: Grouping,
+  restored: readonly FileEntry[],
+): Turnover[] {
+  const groups = new Set(restored.flatMap((file) => [...groupsOf(file, true), ...groupsOf(file, false)]))
+  return turnovers.filter(({group}) => !groups.has(group))
+}
+
+function countLosses(losses: readonly Loss[], groupsOf: Grouping): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const loss of losses) {
+    for (const group of groupsOf(loss.file, isGone(loss))) counts.set(group, (counts.get(group) ?? 0) + 1)
+  }
+  return counts
+}
+
+function countFiles(latest: Comparison | undefined, groupsOf: Grouping, wanted: Set<string>): Map<string, number> {
+  const counts = new Map<string, number>()
+  if (latest === undefined || wanted.size === 0) return counts
+  for (const file of latest.earlier.files.values()) {
+    if (!hasContents(file)) continue
+    for (const group of [...groupsOf(file, true), ...groupsOf(file, false)]) {
+      if (wanted.has(group)) counts.set(group, (counts.get(group) ?? 0) + 1)
+    }
+  }
+  return counts
+}

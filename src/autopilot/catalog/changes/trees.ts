@@ -1,0 +1,107 @@
+import type {FileEntry} from '../records.js'
+import {isGone, type Loss} from './compare.js'
+import {memoized, parentOf} from './paths.js'
+
+/** Fewer deleted files are everyday tidying, and fewer overwritten files are everyday editing. */
+const MIN_GONE_FILES = 5
+const MIN_OVERWRITTEN_FILES = 8
+/** From this number of lost files on, a quarter of a tree is a large share. Below it, a third is. */
+const MANY_FILES = 25
+/** If more subtrees have a large loss, their parent is reported instead. */
+const MAX_SEPARATE_TREES = 2
+
+export interface Tally {
+  total: number
+  /** Deleted, truncated or overwritten. */
+  lost: number
+  /** Deleted or truncated. */
+  gone: number
+}
+
+/** A directory with the counts of all files below it, or a single vital file. */
+export interface Tree extends Tally {
+  readonly name: string
+  readonly parent: Tree | undefined
+  readonly children: Map<string, Tree>
+  /** Counts only the files directly in the directory. */
+  readonly own: Tally
+  isVital: boolean
+}
+
+/**
+ * Counts files and losses at every directory level. Does not recurse, because paths may be very deep.
+ * @param vital paths that are reported however few files they have
+ * @returns children before their parents; the last tree is the root
+ */
+export function tallyTrees(files: Iterable<FileEntry>, losses: readonly Loss[], vital: ReadonlySet<string>): Tree[] {
+  const root = emptyTree('', undefined)
+  const trees = [root]
+  const treeAt = memoized((path) => {
+    let tree = root
+    for (const name of path.split('/').filter(Boolean)) {
+      let child = tree.children.get(name)
+      if (child === undefined) {
+        child = emptyTree(name, tree)
+        tree.children.set(name, child)
+        trees.push(child)
+      }
+      tree = child
+    }
+    return tree
+  })
+  const tallyOf = ({path}: FileEntry): Tally => treeAt(vital.has(path) ? path : parentOf(path)).own
+  for (const path of vital) treeAt(path).isVital = true
+  for (const file of files) tallyOf(file).total++
+  for (const loss of losses) add(tallyOf(loss.file), {total: 0, lost: 1, gone: isGone(loss) ? 1 : 0})
+  trees.reverse()
+  for (const tree of trees) {
+    add(tree, tree.own)
+    if (tree.parent !== undefined) add(tree.parent, tree)
+  }
+  return trees
+}
+
+/** Returns the paths of the few trees that explain all large losses. None of them contains another. */
+export function damagedTrees(trees: readonly Tree[]): string[] {
+  const reports = new Map<Tree, Tree[]>()
+  let reported: Tree[] = []
+  for (const tree of trees) {
+    const below = [...tree.children.values()].flatMap((child) => reports.get(child) ?? [])
+    reported = explainsLoss(tree, below) ? [tree] : below
+    if (reported.length > 0) reports.set(tree, reported)
+  }
+  return reported.map((tree) => pathOf(tree))
+}
+
+function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
+  if (below.length > MAX_SEPARATE_TREES || isLarge(tree.own)) return true
+  const rest = {total: tree.total, lost: tree.lost, gone: tree.gone}
+  for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
+  if (below.length === 0) return tree.isVital || isLarge(rest)
+  if (rest.total === 0) return below.length > 1
+  // A loss that is spread over a library crosses the threshold in one folder first. Its siblings would follow one by one.
+  const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
+  return isSpreading || rest.gone * 2 > rest.total
+}
+
+function isLarge({total, lost, gone}: Tally): boolean {
+  if (gone < MIN_GONE_FILES && lost < MIN_OVERWRITTEN_FILES) return false
+  return lost * (lost >= MANY_FILES ? 4 : 3) >= total
+}
+
+function pathOf(tree: Tree): string {
+  const names: string[] = []
+  for (let at = tree; at.parent !== undefined; at = at.parent) names.push(at.name)
+  return `/${names.reverse().join('/')}`
+}
+
+function emptyTree(name: string, parent: Tree | undefined): Tree {
+  const own = {total: 0, lost: 0, gone: 0}
+  return {name, parent, children: new Map(), own, total: 0, lost: 0, gone: 0, isVital: false}
+}
+
+function add(sum: Tally, {total, lost, gone}: Tally): void {
+  sum.total += total
+  sum.lost += lost
+  sum.gone += gone
+}

@@ -1,0 +1,60 @@
+import {isWithin} from '../../programs/compose-project.js'
+import type {FileEntry} from '../records.js'
+import {type Comparison, isGone} from './compare.js'
+import {nameOf, withoutNumbers} from './paths.js'
+
+const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
+const MIN_DATABASE_BYTES = 1024
+/** In a larger component, a file that is not named like a database is not taken for the main file. */
+const MAX_SMALL_COMPONENT_FILES = 10
+
+/**
+ * Returns the paths whose loss matters although few files are affected: main databases, and small components that lost most of
+ * their files or the file with most of their data.
+ * @param files the files of the earlier backup that are being judged
+ * @param roots the paths of the components
+ */
+export function vitalLosses(
+  {losses, arrivals}: Comparison,
+  files: readonly FileEntry[],
+  roots: readonly string[],
+): Set<string> {
+  const vital = new Set<string>()
+  if (!losses.some((loss) => isGone(loss))) return vital
+  const isReplaced = replacementTest(arrivals)
+  const gone = losses.filter((loss) => isGone(loss) && !isReplaced(loss.file)).map(({file}) => file)
+
+  const largestDatabase = files.reduce((max, file) => (isDatabase(file) ? Math.max(max, sizeOf(file)) : max), 0)
+  for (const file of gone) {
+    if (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase) vital.add(file.path)
+  }
+  for (const root of roots) {
+    const goneHere = gone.filter(({path}) => isWithin(path, root))
+    const all = goneHere.length === 0 ? [] : files.filter(({path}) => isWithin(path, root))
+    if (all.length > MAX_SMALL_COMPONENT_FILES) continue
+    const bytes = all.reduce((sum, file) => sum + sizeOf(file), 0)
+    const mainFile = goneHere.find((file) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
+    if (goneHere.length * 2 > all.length) vital.add(root)
+    else if (mainFile !== undefined) vital.add(mainFile.path)
+  }
+  return vital
+}
+
+/** A dated dump is replaced if a file of a similar size arrives whose name differs only in its numbers. */
+function replacementTest(arrivals: readonly FileEntry[]): (file: FileEntry) => boolean {
+  const largest = new Map<string, number>()
+  for (const file of arrivals) {
+    const series = withoutNumbers(file.path)
+    largest.set(series, Math.max(largest.get(series) ?? 0, sizeOf(file)))
+  }
+  return (file) => (largest.get(withoutNumbers(file.path)) ?? -1) * 2 >= sizeOf(file)
+}
+
+function isDatabase(file: FileEntry): boolean {
+  const name = nameOf(file.path)
+  return sizeOf(file) >= MIN_DATABASE_BYTES && DATABASE.test(name) && name !== 'Thumbs.db'
+}
+
+function sizeOf(file: FileEntry): number {
+  return file.sizeBytes ?? 0
+}

@@ -1,0 +1,41 @@
+import type {Finding, FindingDraft, Hold} from '../records.js'
+
+const MAX_QUOTED_LENGTH = 160
+const SINCE = ' since '
+
+/** Makes a file name or a warning safe and short enough for an alert. */
+export function quoted(text: string): string {
+  const half = MAX_QUOTED_LENGTH / 2
+  const short = text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, half)}…${text.slice(-half)}` : text
+  return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
+}
+
+/** Returns the command that restores the held backup without overwriting anything. */
+export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
+  const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
+  return `homelab autopilot backup restore ${service} --before ${nextSecond}${isGuest ? '' : ' --to DIR'}`
+}
+
+/** The run in the subject makes a later loss in the same place a new finding, even if this one was acknowledged. */
+export function subjectSince(path: string, {run}: Hold): string {
+  return `${path}${SINCE}${run}`
+}
+
+/** Returns the path or component name of a subject that `subjectSince` has made. */
+export function pathOfSubject(subject: string): string {
+  const end = subject.lastIndexOf(SINCE)
+  return end === -1 ? subject : subject.slice(0, end)
+}
+
+export function isOpen(finding: Finding): boolean {
+  return finding.acknowledgedAt === undefined
+}
+
+/** Returns the draft that leaves a recorded finding as it is. */
+export function unchanged({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
+  return {kind, subject, severity, message, nextStep, holds}
+}
+
+export function holdOn({run, time}: Hold): Hold {
+  return {run, time}
+}

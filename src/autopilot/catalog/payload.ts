@@ -1,0 +1,108 @@
+import {ResultAsync} from 'neverthrow'
+import {failure, type Failure} from '../../domain/failure.js'
+import type {Chunks} from '../programs/streams.js'
+import type {Compression} from '../settings/settings.js'
+import type {Receipt} from './records.js'
+
+export type Async<T> = ResultAsync<T, Failure>
+
+/** Consumes a byte stream. If it throws, the read fails with `task-failed`, or with `no-capacity` for a full disk. */
+export type Sink = (bytes: Chunks) => Promise<void>
+
+/**
+ * The data of one backup, in every form in which it is available. A source or a destination produces a payload, and the
+ * receiver picks the form that suits it best. Nothing is read until a form is used.
+ *
+ * Reading a stored replica fails with `check-failed` only if the replica is damaged. A consumer must discard what it has received
+ * if the read fails.
+ */
+export interface Payload {
+  readonly tree?: FileTree
+  readonly stream?: Stream
+  readonly native?: NativeBackup
+  readonly archive?: ArchiveFile
+  readonly snapshot?: Snapshot
+  /** Returns the properties of a guest's backup that a copy stores in its receipt. */
+  describeOriginal?(): Async<Pick<Receipt, 'notes' | 'volume'>>
+}
+
+export type PayloadForm = Exclude<keyof Payload, 'describeOriginal'>
+
+/** Files on this machine, which the destination may read itself. */
+export interface FileTree {
+  readonly paths: readonly string[]
+  /** Patterns from the config file. */
+  readonly exclude: readonly string[]
+  /** Exact paths to skip, such as the backup folders and the signing key. */
+  readonly excludedPaths: readonly string[]
+}
+
+/** An uncompressed archive. */
+export interface Stream {
+  /** `tar`, or the file extension of a hypervisor's format, such as `vma`. Only `tar` has a file list. */
+  readonly format: string
+  /** Set for the backup of a guest. The destination stores the stream as it is, without listing its files. */
+  readonly isOpaque?: true
+  /** Passes the archive to `sink`, and returns the warnings of the program that produced it. May be called again. */
+  read(sink: Sink): Async<readonly string[]>
+}
+
+/** A guest that its hypervisor writes to a storage by itself, as vzdump does. */
+export interface NativeBackup {
+  readonly hypervisor: string
+  /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */
+  readonly ref?: string
+  /**
+   * Compares the stored data with the receipt, which the hypervisor does not do. Absent if the receipt has no checksum.
+   * Returns a warning if the data is not accessible from this machine.
+   */
+  readonly verify?: () => Async<readonly string[]>
+}
+
+/** Shortcut: the compressed file in which a replica is stored, which can be copied without recompressing it. */
+export interface ArchiveFile {
+  readonly format: string
+  readonly compression: Compression
+  readonly storedBytes: number
+  /** Passes the file to `sink`, from byte `start` on. */
+  read(start: number, sink: Sink): Async<void>
+  /** Returns the SHA-256 (hex) of the first bytes, so that an interrupted copy is continued only if it is genuine. */
+  prefixChecksum(bytes: number): Async<string>
+}
+
+/** Shortcut: a snapshot in a restic repository, which restic can copy and restore by itself. */
+export interface Snapshot {
+  /** Absent if the snapshot contains a stream instead of single files. */
+  readonly files?: {
+    /** Restores all files below an existing, empty folder. */
+    extract(folder: string): Async<void>
+    /**
+     * Reads the whole snapshot without changing anything, and returns the step that overwrites the original files.
+     * Fails with `refused` if the snapshot has files outside of `roots`.
+     */
+    prepareOverwrite(roots: readonly string[]): Async<() => Async<void>>
+  }
+}
+
+/** A failed read of a replica. */
+export interface ReadFailure extends Failure {
+  /** Set if the destination caused the failure, not the receiver, so that another replica may work. */
+  readonly isUnreadable?: true
+}
+
+/** Marks a failure as caused by the destination. */
+export function unreadable(failed: Failure): ReadFailure {
+  return {...failed, isUnreadable: true}
+}
+
+/** Converts the error that a `Sink` has thrown. */
+export function sinkFailure(error: unknown): Failure {
+  const {code, message} = error as NodeJS.ErrnoException
+  if (code !== 'ENOSPC' && code !== 'EDQUOT') return failure('task-failed', message)
+  return failure('no-capacity', 'the backup folder is full', {hint: 'Free some space, or keep fewer backups'})
+}
+
+/** Runs `cleanUp` after `work`, however that ends. Inside `safeTry`, a failing `yield*` would skip a `finally` block. */
+export function withCleanup<T>(work: Async<T>, cleanUp: () => PromiseLike<unknown>): Async<T> {
+  return new ResultAsync(Promise.resolve(work).finally(cleanUp))
+}

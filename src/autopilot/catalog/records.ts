@@ -1,0 +1,140 @@
+import type {ArchivedFile} from '../programs/tar.js'
+import type {Component} from '../settings/component.js'
+
+/** What is known about a backup when it is made. Every replica of the backup has the same label. */
+export interface Label {
+  /** ID of the run that made the backup. It identifies the backup across destinations. */
+  readonly run: string
+  /** When the backup was made, in ms since 1970. A Proxmox storage uses the clock of its node instead. */
+  readonly time: number
+  /** Path of the config file that the service belongs to. Absent for guests and in backups from before the catalog. */
+  readonly configFile?: string
+  /** Host name of the machine that made the backup. */
+  readonly computer?: string
+  /** Host of the backed-up files: `root@nas` or `localhost`. */
+  readonly host?: string
+}
+
+/** What the autopilot found out about the contents of a backup. It is stored and signed with each replica. */
+export interface Summary {
+  readonly components?: readonly Component[]
+  /** Warnings from tar, restic, vzdump or a plugin. */
+  readonly warnings?: readonly string[]
+  /** The findings that were open when the backup was made. They bring holds back after the state database is lost. */
+  readonly findings?: readonly Finding[]
+  /** Backups that were kept at that time because a slow loss might have begun. */
+  readonly baselines?: readonly Hold[]
+}
+
+/** Describes one replica: one backup at one destination. Written once when the replica is stored, and never updated. */
+export interface Receipt extends Label, Summary {
+  /** Archive name, snapshot ID or volume ID. */
+  readonly id: string
+  /** Size of the contents, before compression if that is known. */
+  readonly sizeBytes: number
+  /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
+  readonly checksum?: string
+  /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
+  readonly volume?: string
+  readonly notes?: string
+  /** Set if a version from before the catalog rejected the backup as incomplete. */
+  readonly wasRejected?: true
+}
+
+export interface Damage {
+  /** A sentence that names the replica: `2026-01-31T03-30-00Z.tar.zst has 10 bytes instead of 4096`. */
+  readonly message: string
+  /** Set if the repository is damaged, but it is not known whether this replica is affected. A restore may still try it. */
+  readonly isUncertain?: true
+}
+
+/** The properties of a replica that are compared with its receipt. */
+export interface Measurement {
+  readonly sizeBytes: number
+  readonly checksum?: string | undefined
+  /** Changes whenever someone writes to the stored data, such as size and ctime. Absent if that cannot be seen. */
+  readonly fingerprint?: string | undefined
+}
+
+/** The result of reading a replica from the storage medium. */
+export type ReadResult = ({readonly kind: 'read'} & Measurement) | ({readonly kind: 'damaged'} & Damage)
+
+/** One fact about a replica. Only `verdict` draws conclusions from these facts. */
+export type Observation = {readonly at: number} & (
+  | ReadResult
+  /** The destination lists the replica. No data was read. */
+  | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
+  /** The destination was listed, and the replica was not there. */
+  | {readonly kind: 'missing'}
+  /** The latest scan of the destination, which found nothing new about the replica. */
+  | {readonly kind: 'scanned'}
+  /** The latest scan failed. `isOffline`: only because a disk was disconnected or a server unreachable. */
+  | {readonly kind: 'scan-failed'; readonly message: string; readonly isOffline: boolean}
+)
+
+/** One backup at one destination, with its observations, oldest first. */
+export interface Replica {
+  readonly receipt: Receipt
+  readonly observations: readonly Observation[]
+  /** See `Listed.objectId`. */
+  readonly objectId?: string | undefined
+  /** Set if the destination refuses to delete the replica: because of a hold, or because someone else asked for that. */
+  readonly protection?: 'hold' | 'user' | undefined
+  /** Set if the user has acknowledged that the replica is damaged. */
+  readonly isAcknowledged?: true | undefined
+}
+
+/** Exempts a backup from retention. A destination that lacks the backup keeps its newest earlier one instead. */
+export type Hold = Pick<Label, 'run' | 'time'>
+
+export const FINDING_KINDS = [
+  // Found by comparing a new backup with earlier ones.
+  'component-empty',
+  'component-excluded',
+  'component-missing',
+  'component-problem',
+  'files-lost',
+  'files-corrupted',
+  'guest-replaced',
+  'size-dropped',
+  'source-warning',
+  // Found at a destination.
+  'backup-too-old',
+  'history-deleted',
+  'prune-failed',
+  'replica-damaged',
+  'shared-disk',
+] as const
+export type FindingKind = (typeof FINDING_KINDS)[number]
+
+/** A finding before it is recorded. */
+export interface FindingDraft {
+  readonly kind: FindingKind
+  /** What the finding is about: a component, a directory or a backup ID. One kind has one open finding per subject. */
+  readonly subject: string
+  /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
+  readonly severity: 'notice' | 'problem'
+  /** One sentence without a final period: `/srv/photos lost 120 of 400 files`. */
+  readonly message: string
+  /** What to do if the change was not intended. The command that acknowledges the finding is added later. */
+  readonly nextStep: string
+  readonly holds?: readonly Hold[]
+}
+
+/** Something that a person should know. It stays open until it is resolved or acknowledged. */
+export interface Finding extends FindingDraft {
+  /** Six hex digits. */
+  readonly id: string
+  readonly service: string
+  /** Name of the destination, if the finding is about one. */
+  readonly destination?: string
+  /** ms since 1970 */
+  readonly openedAt: number
+  /** When the alert about the expiring hold was queued. */
+  readonly remindedAt?: number
+  /** An acknowledged finding holds nothing. Its record stays, so that the same condition is not reported again. */
+  readonly acknowledgedAt?: number
+}
+
+/** A file in a backup, as tar lists it. Entries from restic's index have no `sha256`. */
+export type FileEntry = ArchivedFile

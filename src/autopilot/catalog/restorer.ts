@@ -1,0 +1,139 @@
+import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
+import type {Backup} from './selection.js'
+
+/** Restores the data of one service. Callers decide by `capabilities` and `sandbox`, never by the kind of the service. */
+export interface Restorer {
+  readonly capabilities: RestoreCapabilities
+  /** Checks a restore and describes it. Changes nothing, and does not read the data of the backup. */
+  planRestore(request: RestoreRequest): Async<RestorePlan>
+  /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
+  restore(request: RestoreRequest, context: RestoreContext): Async<Restored>
+  /** Without a sandbox, a restore test restores to a folder and compares the files. */
+  readonly sandbox?: Sandbox
+  /** Set if the files are the disks of a machine. Comparing them does not prove that it boots, so a restore test says so. */
+  readonly isBootable?: true
+}
+
+export interface RestoreCapabilities {
+  /** True if a backup can be restored to a folder on this machine. */
+  readonly toFolder: boolean
+  /** True if a backup can be restored as a new guest next to the original. This is then the default. */
+  readonly asNewGuest: boolean
+  /** True if the backups are tar archives, whose files can be listed and restored one by one. */
+  readonly hasFiles: boolean
+  /** Why a restore in place is never possible, and what to do instead. */
+  readonly notInPlace?: {readonly reason: string; readonly hint: string}
+}
+
+/** Where a backup is restored. Without `inPlace` and `target`, it becomes a new guest. Recorded runs use these field names. */
+export interface RestoreTarget {
+  /** True if the original is overwritten. */
+  readonly inPlace: boolean
+  /** Absolute path of a folder on this machine. */
+  readonly target?: string
+  /** Name of the new guest. By default, a deleted guest comes back as it was, and any other one as `NAME-restored`. */
+  readonly as?: string
+}
+
+/** A backup together with access to its data. */
+export interface BackupData {
+  readonly backup: Backup
+  /** Contacts the destination, which a resumed restore may not need. Damage found while reading is recorded automatically. */
+  open(): Async<Payload>
+}
+
+export interface RestoreRequest extends BackupData, RestoreTarget {
+  /** True if the user chose exactly this backup. Only then may an unsigned or foreign backup overwrite files. */
+  readonly isNamed: boolean
+  /** True if an earlier attempt at the same restore did not finish, so that its leftovers may be overwritten. */
+  readonly isResumed: boolean
+}
+
+export interface RestorePlan {
+  /** The JSON output of `--dry-run`. */
+  readonly preview: object
+  /** The steps, for people. */
+  readonly text: string
+  readonly warnings: readonly string[]
+  /** Set if data is overwritten. `name` has to be typed to confirm. */
+  readonly confirmation?: {readonly question: string; readonly name?: string}
+}
+
+/** The state of a guest before it is overwritten. */
+export interface OriginalState {
+  readonly wasRunning: boolean
+  /** The hypervisor's restore tasks that the guest already had. */
+  readonly tasks: readonly string[]
+  /** True if an interrupted restore of another backup has already changed the guest. */
+  readonly isPartial?: boolean
+}
+
+/** What an attempt records, so that the next attempt can continue. */
+export interface RestoreProgress {
+  /** Recorded before anything is overwritten. A restore of another backup that replaces this one inherits it. */
+  readonly before?: OriginalState
+  /** Where the hypervisor keeps its temporary copy of the backup, once that copy is complete. */
+  readonly staged?: string
+}
+
+export interface RestoreContext {
+  /** True if no user is waiting. An interrupted restore that has changed nothing is then undone instead of completed. */
+  readonly isScheduled: boolean
+  /** What earlier attempts recorded, including the last task passed to `onTask`. */
+  readonly progress: RestoreProgress & {readonly task?: string}
+  /** Adds to the recorded progress. */
+  onProgress(progress: RestoreProgress): void
+  /** Called with the hypervisor's restore task as soon as it has started. */
+  onTask(task: string): void
+}
+
+/** The result of a restore. Each source adds its own fields for scripts, as plain JSON. */
+export interface Restored {
+  /** What was restored and where, for people. */
+  readonly summary: string
+}
+
+/** `check-failed` always means that the replica is damaged. */
+export interface RestoreFailure extends ReadFailure {
+  /**
+   * True if the original is now in neither its old nor its new state. False if it is certainly unchanged, even by earlier
+   * attempts. Absent if this attempt changed nothing.
+   */
+  readonly isPartial?: boolean
+}
+
+/** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
+export interface Sandbox {
+  /** Names the cluster or host. Sandboxes with the same scope list the same test guests. */
+  readonly scope: string
+  /** The form that the hypervisor restores without a transfer. Routine tests skip destinations that do not store it. */
+  readonly form: PayloadForm
+  /** Lists the test guests that the selected runs have left behind. */
+  list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
+  /** Checks that a test guest could be examined, and inspects the original, which may be stopped or deleted. */
+  prepare(): Async<Baseline>
+  /** Creates a test guest and marks it with the run. Removes the incomplete guest if that fails. */
+  restore(run: string, data: BackupData, baseline: Baseline): Async<TestGuest>
+}
+
+/** What the original guest shows about the behaviour to expect from its test guest. */
+export interface Baseline {
+  /** The systemd units that have also failed in the original, as `FAILED_UNITS` prints them. */
+  readonly failedUnits: readonly string[]
+  /** Why no program can run in the guest: `its guest agent is off`. */
+  readonly silent?: string
+}
+
+export interface TestGuest {
+  readonly name: string
+  /** For messages: `test-db (VM 900)`. */
+  readonly label: string
+  /** Fails with `refused` if the guest could still reach a network, a device or the data of others. */
+  isolate(): Async<void>
+  start(): Async<void>
+  /** Watches a guest boot if no program can run in it, and describes what was seen. */
+  watch(signal: AbortSignal): Async<string>
+  /** Runs a shell script in the guest, and returns its output. */
+  execute(script: string): Async<string>
+  delete(): Async<void>
+}

@@ -1,0 +1,62 @@
+import {nextScheduled} from '../../domain/time/schedule.js'
+import type {AutopilotSettings} from '../settings/settings.js'
+import type {Target} from '../settings/target.js'
+
+type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
+
+/** Time that a scheduled backup may take before it counts as missed. */
+const GRACE_SECONDS = 6 * 3600
+/** How far back to search for the last two times of a schedule, in hours. Short spans come first, because each time costs a lookup. */
+const SEARCH_HOURS = [2, 2 * 24, 8 * 24, 40 * 24, 400 * 24]
+
+/** Returns the age in seconds at which a backup is too old: `max_age`, or else when two scheduled backups in a row are missing. */
+export function maxBackupAge({backup, timeZone}: Schedules, now: number): number {
+  return backup.maxAgeMs === undefined
+    ? now / 1000 - secondLastDue(backup.schedule, timeZone, now)
+    : backup.maxAgeMs / 1000
+}
+
+/** Returns the age in seconds at which the newest replica of a target is too old. A copy may be as old as the backups. */
+export function maxReplicaAge(settings: Schedules, {destination, service}: Target, now: number): number {
+  const ofBackups = service.maxAgeMs === undefined ? maxBackupAge(settings, now) : service.maxAgeMs / 1000
+  if (destination.isPrimary) return ofBackups
+  const {backup, schedule} = destination
+  if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
+  if (schedule === undefined) return ofBackups
+  // A copy has the time of its backup, which was made before the copy was due.
+  const copiedAt = secondLastDue(schedule, settings.timeZone, now)
+  const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
+  return Math.max(ofBackups, now / 1000 - backedUpAt)
+}
+
+/** Returns how long a destination may be offline as planned, in ms. Only copies with their own schedule or `max_age` may. */
+export function plannedOfflineMs(settings: Schedules, target: Target, now: number): number {
+  const {backup, isPrimary, isSynced, schedule} = target.destination
+  const isPlanned = !isPrimary && !isSynced && (schedule !== undefined || backup.maxAgeMs !== undefined)
+  return isPlanned ? maxReplicaAge(settings, target, now) * 1000 : 0
+}
+
+/** Returns the number of seconds between two scheduled backups. */
+export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: number): number {
+  const next = nextScheduled(schedule, now / 1000, timeZone) ?? 0
+  return (nextScheduled(schedule, next, timeZone) ?? next) - next
+}
+
+/** Follows the actual times of the schedule, so that a backup on weekdays only is not too old on a Sunday. */
+function secondLastDue(schedule: string, timeZone: string, now: number): number {
+  return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)
+}
+
+/** Returns the last (`count` is 1) or an earlier time of a schedule up to `due`, in seconds since 1970; -Infinity if there is none. */
+function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
+  if (!Number.isFinite(due)) return due
+  for (const hours of SEARCH_HOURS) {
+    const times: number[] = []
+    let at = nextScheduled(schedule, due - hours * 3600, timeZone)
+    for (; at !== undefined && at <= due; at = nextScheduled(schedule, at, timeZone)) times.push(at)
+    const time = times.at(-count)
+    if (time !== undefined) return time
+  }
+
+  return Number.NEGATIVE_INFINITY
+}

@@ -1,0 +1,103 @@
+import {isInFuture} from '../../domain/time/clock.js'
+import type {Listed} from './destination.js'
+import type {Receipt, Replica} from './records.js'
+import {assess} from './verdict.js'
+
+export const UNSIGNED = 'has no signature of this computer, so it may have been changed'
+
+/** A replica as users see it in lists and choose it for a restore. */
+export interface Backup extends Receipt {
+  readonly service: string
+  /** `unverified`: not read yet, or rejected by an earlier version. `unknown`: nothing proves that the autopilot made it. */
+  readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
+  /** Set if the backup is not one of this service: `another computer (attic)`, `former VM 101`. */
+  readonly from?: string
+  /** Name of the destination, for a copy. */
+  readonly place?: string
+  /** Set if it is only known that the repository is damaged. */
+  readonly mayBeIntact?: true
+  /** Set if the state is `unknown` for lack of a signature, and not because the destination named another origin. */
+  readonly isUnsigned?: true
+  /** IDs of the findings that hold the backup, or `baseline`. */
+  readonly heldBy?: readonly string[]
+}
+
+export interface BackupChoice {
+  /** Default: the newest usable backup. */
+  readonly id?: string
+  /** Latest time of the backup, in ms since 1970. */
+  readonly before?: number
+}
+
+/** Describes a recorded replica; undefined if it is gone. */
+export function recordedBackup(service: string, replica: Replica): Backup | undefined {
+  const {condition, isUncertain} = assess(replica)
+  const backup = {...replica.receipt, service}
+  if (condition === 'missing') return undefined
+  if (condition === 'damaged') return {...backup, state: 'damaged', ...(isUncertain && {mayBeIntact: true})}
+  return {...backup, state: condition === 'intact' ? 'verified' : 'unverified'}
+}
+
+/** Describes a replica that belongs to another machine, config file or guest. The catalog does not record those. */
+export function foreignBackup(service: string, {damage, isAuthentic, origin, receipt}: Listed, from: string): Backup {
+  const backup = {...receipt, service, from}
+  if (damage !== undefined) return {...backup, state: 'damaged', ...(damage.isUncertain && {mayBeIntact: true})}
+  if (receipt.wasRejected) return {...backup, state: 'unverified'}
+  if (isAuthentic) return {...backup, state: 'verified'}
+  return {...backup, state: 'unknown', ...(origin === undefined && {isUnsigned: true})}
+}
+
+/**
+ * Returns the requested backup, or the newest of the most trustworthy ones. Of several replicas of one backup, the first wins.
+ * @param backups the closest destination first
+ */
+export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
+  const {before = Infinity, id} = choice
+  if (id !== undefined) return backups.filter((backup) => backup.id === id).sort((a, b) => distrust(a) - distrust(b))[0]
+  // The real age of a backup with a date in the future is unknown.
+  const rank = (backup: Backup): number => 2 * distrust(backup) + Number(isInFuture(backup.time, now))
+  let best: Backup | undefined
+  for (const backup of backups) {
+    if (backup.time > before || distrust(backup) === NEVER) continue
+    if (best === undefined || rank(backup) < rank(best) || (rank(backup) === rank(best) && isNewer(backup, best)))
+      best = backup
+  }
+
+  return best
+}
+
+/** True for a backup of the service itself with no known fault. */
+export function isTrusted(backup: Backup): boolean {
+  return distrust(backup) === 0
+}
+
+/** The replicas of one run have the same data, although a guest is backed up to each storage at a different time. */
+export function isNewer(backup: Receipt, other: Receipt): boolean {
+  return backup.run !== other.run && backup.time > other.time
+}
+
+const NEVER = 4
+
+function distrust({from, mayBeIntact, state, wasRejected}: Backup): number {
+  if (wasRejected) return NEVER
+  if (state === 'damaged') return mayBeIntact ? 3 : NEVER
+  if (state === 'unknown') return 2
+  return from === undefined ? 0 : 1
+}
+
+/**
+ * Returns what a user should know about a backup before it is restored.
+ * @param askedPlace the destination that the user asked for
+ */
+export function doubtsAbout(backup: Backup, now: number, askedPlace?: string): string[] {
+  const {from, id, mayBeIntact, place, state, time, wasRejected} = backup
+  const doubts: string[] = []
+  if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
+  if (from !== undefined) doubts.push(`${id} is from ${from}`)
+  if (state === 'unknown' && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
+  if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
+  if (wasRejected) doubts.push(`${id} was incomplete when it was made`)
+  if (isInFuture(time, now))
+    doubts.push(`${id} has a date in the future, so others may be newer; to choose one: --before WHEN`)
+  return doubts
+}

@@ -1,0 +1,268 @@
+import {defined} from '../../domain/defined.js'
+import {isWithin} from '../programs/compose-project.js'
+import type {Component} from '../settings/component.js'
+import type {Health, HealthState} from '../settings/health.js'
+import type {Outcome} from '../settings/run.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import type {AutopilotState, RunKind, ServiceStep} from '../state/state.js'
+import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
+import type {Finding, Receipt} from './records.js'
+import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+
+/** What was checked, where and when. */
+export interface Evidence {
+  readonly what: string
+  readonly where?: string
+  readonly at: string
+}
+
+export interface ServiceStatus {
+  readonly name: string
+  /** Current name of a guest that was renamed. */
+  readonly guest?: string
+  readonly type: string
+  /** `unknown` means that something could not be checked. */
+  readonly state: 'ok' | 'problem' | 'unknown'
+  readonly evidence: readonly Evidence[]
+  /** `off`: the service is configured without backups. `gone`: the guest was deleted, and its backups are kept. */
+  readonly backup: TargetStatus['state'] | 'gone' | 'off'
+  /** Time, age and size of the newest usable backup. */
+  readonly backupTime?: string
+  readonly backupAgeSeconds?: number
+  readonly sizeBytes?: number
+  /** The components that are not in the newest backup. */
+  readonly leftOut?: readonly Component[]
+  /** Warnings from the programs that made the newest backup. */
+  readonly warnings?: readonly string[]
+  readonly findings?: readonly FindingStatus[]
+  /** Number of updates that the last check found. */
+  readonly updates?: number
+  /** Result, time and duration of the last restore test, which may have been part of a drill. */
+  readonly restoreTest?: Outcome
+  readonly restoreTestedAt?: string
+  readonly restoreSeconds?: number
+  /** Result of the last health check. */
+  readonly health?: HealthState
+  readonly checkedAt?: string
+  /** The most urgent reason why the state is not `ok`. */
+  readonly problem?: string
+  readonly copies?: readonly CopyStatus[]
+}
+
+/** The newest copy at a destination. */
+export interface CopyStatus {
+  readonly place: string
+  readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown'
+  /** Time of the backup that was copied. */
+  readonly time?: string
+  readonly ageSeconds?: number
+  readonly problem?: string
+}
+
+/** An open finding, as `--json` and the dashboard show it. */
+export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
+  readonly nextSteps: readonly string[]
+  readonly openedAt: string
+  /** The runs whose backups are held. */
+  readonly heldRuns?: readonly string[]
+  readonly holdExpiresAt?: string
+}
+
+interface StatusView extends CatalogView {
+  readonly state: AutopilotState
+}
+
+const iso = (time: number): string => new Date(time).toISOString()
+
+/** Returns the status of all services from recorded data, without sending requests. `refreshTargets` updates that data. */
+export function serviceStatus(
+  view: StatusView,
+  now: number,
+  checked: ReadonlyMap<string, Health> = new Map(),
+): ServiceStatus[] {
+  const {catalog, settings, state} = view
+  const updates = state.updates()
+  const allFindings = catalog.openFindings()
+  return settings.services.map((service) => {
+    const {name, type} = service
+    const isBackedUp = service.backup || service.isGone === true
+    const primary = primaryTarget(settings, service)
+    const stored = targetStatus(view, primary, now)
+    const backup = backupState(service, stored)
+    const targets = service.backup ? copyTargets(settings, [service]) : []
+    const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
+    const copies = copied.map(({status, target}) => copyStatus(state, target, status))
+    const findings = service.backup ? allFindings.filter((finding) => concerns(finding, service, targets)) : []
+    const unsaved = service.backup ? addedPaths(service, stored.newest) : []
+    const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
+    // Health checks from before a guest was deleted no longer matter.
+    const health = service.isGone ? undefined : checked.get(name)
+    const tested = newestStep(state, name, 'restore-test', 'drill')
+
+    const problems = [
+      health?.state === 'maintenance' ? undefined : health?.problem,
+      stepProblem(failedStep(state, service)),
+      backup === 'damaged' || backup === 'unverified' ? stored.reason : undefined,
+      findings.find(({severity}) => severity === 'problem')?.message,
+      unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
+      copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unknown')?.problem,
+    ].filter((problem) => problem !== undefined)
+    const doubts = [
+      backup === 'unknown' ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}` : undefined,
+      copies.find((copy) => copy.state === 'unknown')?.problem,
+    ].filter((doubt) => doubt !== undefined)
+    const isProblem = problems.length > 0 || backup === 'missing' || backup === 'stale'
+    const isCertain = doubts.length === 0 ? 'ok' : 'unknown'
+
+    return {
+      name,
+      type,
+      state: isProblem ? 'problem' : isCertain,
+      backup,
+      evidence: [
+        ...(isBackedUp ? evidenceOf(view, primary, stored) : []),
+        ...copied.flatMap(({status, target}) => evidenceOf(view, target, status)),
+        ...(health ? [{what: `health checks: ${health.state}`, at: iso(health.checkedAt)}] : []),
+      ],
+      ...defined({
+        leftOut: nonEmpty([...excluded, ...unsaved]),
+        warnings: nonEmpty(stored.newest?.warnings ?? []),
+        findings: nonEmpty(findings.map((finding) => findingStatus(finding, now))),
+        backupTime: stored.newest && iso(stored.newest.time),
+        backupAgeSeconds: stored.ageSeconds,
+        sizeBytes: stored.newest?.sizeBytes,
+        updates: updates.get(name)?.filter((update) => update.state === undefined).length,
+        restoreTest: tested?.outcome,
+        restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
+        restoreSeconds: tested?.outcome === 'ok' ? Number(tested.result?.['seconds']) : undefined,
+        health: health?.state,
+        checkedAt: health && iso(health.checkedAt),
+        guest: service.guestName,
+        problem: problems[0] ?? doubts[0],
+        copies: nonEmpty(copies),
+      }),
+    }
+  })
+}
+
+export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
+  return state !== 'ok'
+}
+
+/** Returns the open findings that the status of a service lists, including those about its destinations. */
+export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
+  if (!service.backup) return []
+  const copies = copyTargets(settings, [service])
+  return catalog.openFindings().filter((finding) => concerns(finding, service, copies))
+}
+
+export function findingStatus(finding: Finding, now: number): FindingStatus {
+  const {destination, holds = [], id, kind, message, openedAt, severity} = finding
+  const expiry = holdExpiry(finding, now)
+  return {
+    id,
+    kind,
+    severity,
+    message,
+    nextSteps: adviceFor(finding),
+    openedAt: iso(openedAt),
+    ...defined({
+      destination,
+      heldRuns: nonEmpty(holds.map(({run}) => run)),
+      holdExpiresAt: expiry === undefined ? undefined : iso(expiry),
+    }),
+  }
+}
+
+/**
+ * Returns the latest backup, update or restore test of a service if it failed or was abandoned. A backup that was only missed has
+ * not failed: it is retried, and becomes a problem by its age.
+ */
+export function failedStep(state: AutopilotState, {isGone, name}: ServiceSettings): ServiceStep | undefined {
+  if (isGone) return undefined
+  const backup = state.lastAttempt(name, 'backup')
+  const steps = [
+    backup,
+    newestStep(state, name, 'update', 'rollback'),
+    newestStep(state, name, 'restore-test', 'drill'),
+  ]
+  return steps.find(
+    (step) =>
+      step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
+  )
+}
+
+function stepProblem(step: ServiceStep | undefined): string | undefined {
+  if (step === undefined) return undefined
+  return step.state === 'done' ? String(step.result?.['message']) : `run ${step.run} has not finished`
+}
+
+function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {
+  if (!isGone) return backup ? state : 'off'
+  // The backups of a deleted guest cannot be recent, and the user may delete them.
+  return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
+}
+
+function copyStatus(records: AutopilotState, {destination, name}: Target, status: TargetStatus): CopyStatus {
+  const {ageSeconds, newest} = status
+  const place = destination.name
+  // The age of a copy with a date in the future is unknown, but nothing is wrong with its data.
+  const unverified = newest !== undefined && ageSeconds === undefined ? 'unknown' : 'damaged'
+  const state = status.state === 'unverified' ? unverified : status.state
+  const last = records.lastStep(name, 'copy')
+  const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
+  const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : failed)
+  const summaries = {
+    damaged: `${place} has a damaged copy`,
+    missing: `${place} has no copy`,
+    stale: `${place} has only an old copy`,
+    unknown: `its copies in ${place} are unknown`,
+  }
+  const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
+  return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
+}
+
+function concerns({destination, service}: Finding, {name}: ServiceSettings, copies: readonly Target[]): boolean {
+  // The findings of a destination that was removed from the config file no longer apply.
+  const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
+  return isConfigured && (service === name || service === ALL_SERVICES)
+}
+
+/** Returns the paths that were added to the config file after the newest backup. */
+function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined): Component[] {
+  const components = newest?.components ?? []
+  if (components.every(({leftOut}) => leftOut !== undefined)) return []
+  return paths
+    .filter((path) => !components.some((component) => isWithin(path, component.name)))
+    .map((path) => ({
+      name: path,
+      leftOut: 'it was added after the last backup',
+      remedy: `homelab autopilot backup run ${name}`,
+    }))
+}
+
+/** Describes the observations on which the verdict of the latest replica rests. */
+function evidenceOf({catalog}: CatalogView, target: Target, {evidence, newest}: TargetStatus): Evidence[] {
+  const {address, seenAt} = catalog.scan(target) ?? {}
+  const noun = target.destination.isPrimary ? 'backup' : 'copy'
+  const where = defined({where: address})
+  if (evidence.length === 0) return seenAt === undefined ? [] : [{what: `no ${noun}`, ...where, at: iso(seenAt)}]
+  return evidence.flatMap((observation) => {
+    const at = iso(observation.at)
+    if (observation.kind === 'scanned')
+      return {what: newest ? `${noun} ${newest.id}` : `no intact ${noun}`, ...where, at}
+    if (observation.kind === 'scan-failed') return []
+    if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
+    return {what: `${noun} was ${observation.kind}`, ...where, at}
+  })
+}
+
+function newestStep(state: AutopilotState, name: string, kind: RunKind, otherKind: RunKind): ServiceStep | undefined {
+  const [first, second] = [state.lastStep(name, kind), state.lastStep(name, otherKind)]
+  return (first?.run ?? '') > (second?.run ?? '') ? first : second
+}
+
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items
+}

@@ -1,0 +1,99 @@
+import {defined} from '../../domain/defined.js'
+import {isLost, type Location} from '../settings/location.js'
+
+/** What would be left of a service after a loss. */
+export interface Survivor {
+  readonly service: string
+  /** `ok`: the service or a recently seen backup survives. `unknown`: something could not be checked. */
+  readonly state: 'ok' | 'problem' | 'unknown'
+  /** False if any part of the service itself is lost; absent if its location is unknown. */
+  readonly isThere?: boolean
+  /** The destination of the newest surviving replica: a name from `backup.copies`, or `backup`. */
+  readonly place?: string
+  readonly time?: string
+  readonly ageSeconds?: number
+  /** Why no backup could be used, or what is uncertain. */
+  readonly problem?: string
+}
+
+/** The newest intact replica of a service at one destination. */
+export interface LocatedReplica {
+  readonly destination: string
+  /** ms since 1970 */
+  readonly time: number
+  readonly location: Location
+  /** Where its password or encryption key is kept, if no recovery kit has it. */
+  readonly keyLocation?: Location
+  /** Why it is not certain that the replica still exists. */
+  readonly unseen?: string
+}
+
+/** Where a service and its backups are. */
+export interface Placement {
+  readonly service: string
+  readonly location: Location
+  /** `uncertain`: the service may also depend on things that `location` does not name. */
+  readonly presence: 'deleted' | 'known' | 'uncertain'
+  readonly replicas: readonly LocatedReplica[]
+}
+
+/**
+ * Decides what would be left of a service.
+ * @param lost everything that is lost together: machines, storages, destinations or `home`
+ * @param now ms since 1970
+ */
+export function survivorOf(placement: Placement, lost: readonly string[], now: number): Survivor {
+  const {location, presence, replicas, service} = placement
+  const survives = (where: Location | undefined): boolean => !lost.some((name) => where && isLost(where, name))
+  const remaining = replicas.filter((replica) => survives(replica.location)).sort((a, b) => b.time - a.time)
+  const usable = remaining.filter(({keyLocation}) => survives(keyLocation))
+  const best = usable.find(({unseen}) => unseen === undefined) ?? usable[0]
+  const locked = remaining.find(({keyLocation}) => !survives(keyLocation))
+
+  let isThere: boolean | undefined = false
+  if (presence !== 'deleted' && survives(location)) isThere = presence === 'known' || undefined
+
+  return {
+    service,
+    state: stateOf(isThere, best),
+    ...defined({
+      isThere,
+      place: best?.destination,
+      time: best && new Date(best.time).toISOString(),
+      ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
+      problem: locked
+        ? `the password of ${locked.destination} may be only here; to print it: homelab autopilot recovery-kit`
+        : problemOf(isThere, best, replicas),
+    }),
+  }
+}
+
+/** Returns a machine or storage whose loss would take a service and all its backups. Undefined if there is none, or no backup. */
+export function singlePointOfLoss(service: Location, backups: readonly Location[]): string | undefined {
+  if (backups.length === 0) return undefined
+  return service.with.find((name) => backups.every((backup) => isLost(backup, name)))
+}
+
+/** Returns the location of something that is lost as soon as any of these locations is. */
+export function lostWithAny(locations: readonly Location[]): Location {
+  return {
+    with: [...new Set(locations.flatMap((location) => location.with))],
+    isElsewhere: locations.every(({isElsewhere}) => isElsewhere),
+  }
+}
+
+function stateOf(isThere: boolean | undefined, best: LocatedReplica | undefined): Survivor['state'] {
+  if (isThere === true || (best !== undefined && best.unseen === undefined)) return 'ok'
+  return isThere === false && best === undefined ? 'problem' : 'unknown'
+}
+
+function problemOf(
+  isThere: boolean | undefined,
+  best: LocatedReplica | undefined,
+  replicas: readonly LocatedReplica[],
+): string | undefined {
+  if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
+  if (isThere === undefined) return 'cannot find out where its disks are; check its node'
+  if (isThere || best !== undefined || replicas.length === 0) return undefined
+  return `no backup would survive (lost: ${replicas.map(({destination}) => destination).join(', ')})`
+}

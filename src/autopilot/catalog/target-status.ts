@@ -1,0 +1,65 @@
+import {isInFuture} from '../../domain/time/clock.js'
+import type {AutopilotSettings} from '../settings/settings.js'
+import type {Target} from '../settings/target.js'
+import type {Catalog} from './catalog.js'
+import type {Observation, Receipt} from './records.js'
+import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
+import {UNSIGNED} from './selection.js'
+import {isUsable, verdict, type Verdict} from './verdict.js'
+
+/** The state of one service at one destination. The primary destination and the copies follow the same rules. */
+export interface TargetStatus {
+  readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown' | 'unverified'
+  /** The newest usable replica. */
+  readonly newest?: Receipt | undefined
+  /** Its age. Absent if its date is in the future. */
+  readonly ageSeconds?: number | undefined
+  /** True if the newest usable replica is too old, or if there has been none for too long. */
+  readonly isOverdue: boolean
+  readonly reason?: string | undefined
+  readonly evidence: readonly Observation[]
+}
+
+export interface CatalogView {
+  readonly settings: AutopilotSettings
+  readonly catalog: Catalog
+}
+
+/** Returns the status of a target from the catalog, without contacting the destination. */
+export function targetStatus({catalog, settings}: CatalogView, target: Target, now: number): TargetStatus {
+  const offlineMs = plannedOfflineMs(settings, target, now)
+  let latest: Verdict | undefined
+  let newest: Receipt | undefined
+  for (const replica of catalog.eachReplica(target)) {
+    const current = verdict(replica, now, offlineMs)
+    if (current.condition !== 'missing') latest ??= current
+    if (!isUsable(current)) continue
+    newest = replica.receipt
+    break
+  }
+
+  const scan = catalog.scan(target)
+  const isAhead = newest !== undefined && isInFuture(newest.time, now)
+  const ageSeconds = newest === undefined || isAhead ? undefined : Math.max(0, Math.round((now - newest.time) / 1000))
+  const waitedSeconds = ageSeconds ?? (now - (scan?.firstAt ?? now)) / 1000
+  const isOverdue = waitedSeconds > maxReplicaAge(settings, target, now)
+  const facts = {newest, ageSeconds, isOverdue, evidence: latest?.evidence ?? []}
+
+  if (latest === undefined) {
+    if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
+    if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
+      return {...facts, state: 'unknown', reason: `the newest one ${UNSIGNED}`}
+    // Only an arriving copy shows that the sync job of a backup server exists.
+    const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
+    return {...facts, state: mayExist ? 'unknown' : 'missing', reason: scan?.failure?.message}
+  }
+
+  if (isAhead && isUsable(latest))
+    return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
+  return {...facts, state: stateOf(latest, isOverdue), reason: latest.state === 'ok' ? undefined : latest.reason}
+}
+
+function stateOf({condition, state}: Verdict, isOverdue: boolean): TargetStatus['state'] {
+  if (state === 'problem') return condition === 'damaged' ? 'damaged' : 'unverified'
+  return isOverdue ? 'stale' : state
+}

@@ -1,0 +1,131 @@
+import type {Damage, Measurement, Observation, Receipt, Replica} from './records.js'
+
+/**
+ * What the observations say about the stored data.
+ * - `unread`: found at the destination, but not read since the state database was created.
+ * - `changed`: someone has written to it, or it was gone for a while, since it was last read.
+ * - `rejected`: readable, but a version from before the catalog found it incomplete.
+ */
+export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'rejected' | 'unread'
+
+export interface Assessment {
+  readonly condition: Condition
+  /** Why the replica is not intact. */
+  readonly reason?: string
+  /** Set if the replica is in a damaged repository, but may itself be intact. */
+  readonly isUncertain?: true
+  /** True if the destination shows something that only a read can settle. */
+  readonly needsRead: boolean
+  /** When the replica was last read, in ms since 1970; 0 for never. */
+  readonly readAt: number
+  /** The observation that decided the condition. */
+  readonly cause?: Observation
+}
+
+export interface Verdict extends Assessment {
+  readonly state: 'ok' | 'problem' | 'unknown'
+  readonly evidence: readonly Observation[]
+}
+
+/** A replica that was last seen longer ago may no longer exist. The daemon scans four times an hour. */
+const MAX_SCAN_AGE_MS = 3_600_000
+
+/**
+ * Decides the state of a replica. Nothing else does, so that status, alerts, retention and restores always agree.
+ * @param offlineMs how long the destination may be offline as planned, such as a USB disk that is connected once a week
+ */
+export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
+  const assessment = assess(replica)
+  const seen = replica.observations.findLast(({kind}) => kind === 'scanned')
+  const failed = replica.observations.findLast((observation) => observation.kind === 'scan-failed')
+  const evidence = [assessment.cause, seen, failed].filter((observation) => observation !== undefined)
+
+  if (!isUsable(assessment)) return {...assessment, evidence, state: 'problem'}
+  const age = now - (seen?.at ?? Number.NEGATIVE_INFINITY)
+  const isCurrent = failed === undefined ? age < MAX_SCAN_AGE_MS : failed.isOffline && age < offlineMs
+  if (isCurrent) return {...assessment, evidence, state: assessment.condition === 'intact' ? 'ok' : 'unknown'}
+  return {...assessment, evidence, state: 'unknown', reason: failed?.message ?? 'it was not checked recently'}
+}
+
+/** True if nothing is known to be wrong with a replica, so that a restore or a copy may use it. Both check what they read. */
+export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
+  return condition === 'intact' || condition === 'unread' || condition === 'changed'
+}
+
+/** The part of the verdict that does not depend on the time. A damaged replica recovers only by a read that matches its receipt. */
+export function assess({observations, receipt}: Replica): Assessment {
+  let data: Assessment = {
+    condition: 'unread',
+    reason: `${receipt.id} has not been read yet`,
+    needsRead: true,
+    readAt: 0,
+  }
+  let fingerprint: string | undefined
+  let missing: Observation | undefined
+  let listedDamage: Damage | undefined
+
+  for (const observation of observations) {
+    if (observation.kind === 'scanned' || observation.kind === 'scan-failed') continue
+    if (observation.kind === 'missing') {
+      missing = observation
+      continue
+    }
+
+    if (observation.kind === 'listed') {
+      const isRewritten = fingerprint !== undefined && fingerprint !== observation.fingerprint
+      // A repository stops listing the damage when a later backup has stored the lost data again.
+      const isRepaired = data.condition === 'damaged' && listedDamage !== undefined
+      data = afterListing(data, receipt, observation, isRewritten || isRepaired || missing !== undefined)
+      listedDamage = observation.damage
+      missing = undefined
+    } else {
+      data = afterRead(data, receipt, observation)
+    }
+
+    if (observation.kind !== 'damaged') fingerprint = observation.fingerprint
+  }
+
+  const {readAt} = data
+  if (missing) return {condition: 'missing', reason: `${receipt.id} is gone`, needsRead: false, readAt, cause: missing}
+  if (!receipt.wasRejected || data.condition === 'damaged') return data
+  return {...data, condition: 'rejected', reason: `${receipt.id} was incomplete when it was made`}
+}
+
+type Of<Kind> = Extract<Observation, {readonly kind: Kind}>
+
+function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>, isRewritten: boolean): Assessment {
+  const {readAt} = before
+  const damage = listed.damage ?? mismatch(receipt, listed)
+  if (damage !== undefined) return damaged(damage, listed, readAt)
+  if (before.condition === 'damaged') {
+    const mayBeRepaired = isRewritten || before.cause?.kind === 'listed'
+    return {...before, needsRead: before.needsRead || mayBeRepaired}
+  }
+
+  if (!isRewritten || before.condition === 'unread') return before
+  const reason = `${receipt.id} has changed since it was verified`
+  return {condition: 'changed', reason, needsRead: true, readAt, cause: listed}
+}
+
+function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
+  const damage = read.kind === 'damaged' ? read : mismatch(receipt, read)
+  if (damage !== undefined) return damaged(damage, read, read.at)
+  // The API of a Proxmox storage reports only the size, which cannot disprove a wrong checksum.
+  const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
+  if (isPartial && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
+  return {condition: 'intact', needsRead: false, readAt: read.at, cause: read}
+}
+
+function damaged(damage: NonNullable<Of<'listed'>['damage']>, cause: Observation, readAt: number): Assessment {
+  const {isUncertain, message} = damage
+  return {condition: 'damaged', reason: message, needsRead: false, readAt, cause, ...(isUncertain && {isUncertain})}
+}
+
+function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readonly message: string} | undefined {
+  const {id} = receipt
+  if (checksum !== undefined && receipt.checksum !== undefined && checksum !== receipt.checksum)
+    return {message: `${id} was replaced by another backup`}
+  return sizeBytes === receipt.sizeBytes
+    ? undefined
+    : {message: `${id} has ${sizeBytes} bytes instead of ${receipt.sizeBytes}`}
+}

@@ -1,0 +1,43 @@
+import {failure} from '../../domain/failure.js'
+import type {FindingStatus, ServiceStatus} from '../catalog/status.js'
+import type {ServiceResult} from '../jobs/backup.js'
+import {CONTENT_FINDINGS} from '../jobs/inspect.js'
+import type {RunResult} from '../runs/service-runs.js'
+
+/** Returns the lines that describe a finding and its next steps. */
+export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
+  const subject = service === undefined ? '' : ` (${service})`
+  return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => `  ${step}`)]
+}
+
+/** Returns the lines for the open findings of these services. A finding about a destination is listed once for all of them. */
+export function openFindingLines(services: readonly ServiceStatus[]): string[] {
+  const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
+  return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
+    const concerned = all.filter(({finding}) => finding.id === id)
+    return findingLines(concerned[0]!.finding, concerned.length === 1 ? concerned[0]!.name : undefined)
+  })
+}
+
+/**
+ * Turns the backups that lack something into failed results, so that scripts notice. The run itself records them as
+ * successful: they are stored, copied and expired like any other backup.
+ */
+export function withProblems({results, run}: RunResult<ServiceResult>): RunResult<ServiceResult> {
+  const judged = results.map((result) => {
+    const open = result.ok ? (result.value.findings ?? []) : []
+    const problems = open.filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+    if (!result.ok || problems.length === 0) return result
+    const {backup, findings, service} = result.value
+    const error = failure(
+      'check-failed',
+      `${service} was backed up, but ${problems.map(({message}) => message).join('; ')}`,
+      {
+        hint: problems.flatMap(({nextSteps}) => nextSteps).join('\n  '),
+        details: {run, backup, findings},
+      },
+    )
+    return {ok: false as const, target: result.target, error}
+  })
+  return {run, results: judged}
+}

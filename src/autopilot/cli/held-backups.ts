@@ -1,0 +1,29 @@
+import {asTime} from '../../cli/output/human.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Finding} from '../catalog/records.js'
+import {isNewer, type Backup} from '../catalog/selection.js'
+import {heldBackups} from '../jobs/backups.js'
+import type {ServiceSettings} from '../settings/settings.js'
+
+/** A backup that an open finding holds, because later backups may lack some of its data. */
+export interface Held {
+  readonly finding: Finding
+  readonly backup: Backup
+}
+
+/** Returns the held backups that are older than the chosen one, oldest first. */
+export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Held[] {
+  return heldBackups(autopilot, service)
+    .filter(({backup}) => isNewer(chosen, backup))
+    .sort((a, b) => a.backup.time - b.backup.time)
+}
+
+export function heldWarning({backup, finding}: Held): string {
+  const held = `The backup ${datedId(backup)} has the earlier state`
+  return `${finding.message} (finding ${finding.id}). ${held}; to restore it: --backup ${shellWord(backup.id)}`
+}
+
+export function datedId({id, time}: Backup): string {
+  return `${id} (${asTime(new Date(time).toISOString())})`
+}

@@ -1,0 +1,12 @@
+import type {Autopilot} from '../autopilot.js'
+
+/** Younger unfinished backups may belong to another machine that is backing up a service with the same name. */
+const MAX_AGE_MS = 12 * 3_600_000
+
+/**
+ * True if nobody will complete an unfinished backup, because its run has failed or was killed.
+ * @param time when it was written, in ms since 1970
+ */
+export function isAbandoned(run: string, time: number, currentRun: string, {state, timing}: Autopilot): boolean {
+  return run === currentRun || time < timing.now() - MAX_AGE_MS || state.runs(1, run).length > 0
+}

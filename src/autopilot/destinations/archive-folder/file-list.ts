@@ -1,0 +1,61 @@
+import {Readable} from 'node:stream'
+import {pipeline} from 'node:stream/promises'
+import {createGunzip, gzipSync} from 'node:zlib'
+import type {FileEntry} from '../../catalog/records.js'
+import {TarListing} from '../../programs/tar.js'
+import type {SharedFolder} from '../shared-folder.js'
+import {appendSealed, readSealed, Sealer, type Checksums, type Seal} from './sealed-file.js'
+
+/** Entries are compressed in batches of about this many characters. gzip treats concatenated members as one file. */
+const BATCH_LENGTH = 2 ** 20
+
+/** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
+export interface FileListWriter {
+  /** Receives the tar stream. */
+  readonly listing: TarListing
+  /** Call this after `listing.end`. */
+  finish(): Promise<Checksums>
+  close(): Promise<void>
+}
+
+export async function createFileList(folder: SharedFolder, name: string): Promise<FileListWriter> {
+  const file = await folder.createFile(name)
+  const sealer = new Sealer()
+  let batch = ''
+  let writeError: Error | undefined
+  const flush = async (): Promise<void> => {
+    const data = gzipSync(batch)
+    batch = ''
+    // Thrown by `finish`, so that a full disk is not mistaken for a malformed archive.
+    await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
+  }
+  return {
+    listing: new TarListing(async (entry) => {
+      batch += `${JSON.stringify(entry)}\n`
+      if (batch.length >= BATCH_LENGTH) await flush()
+    }),
+    async finish() {
+      await flush()
+      if (writeError !== undefined) throw writeError
+      await file.sync()
+      return sealer.end()
+    },
+    close: () => file.close(),
+  }
+}
+
+/** Reads a list that this installation wrote. Throws if it does not match its seal. */
+export async function readFileList(folder: SharedFolder, name: string, seal: Seal): Promise<FileEntry[]> {
+  const files: FileEntry[] = []
+  const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
+  await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
+    const decoder = new TextDecoder()
+    let rest = ''
+    for await (const chunk of chunks) {
+      const lines = (rest + decoder.decode(chunk, {stream: true})).split('\n')
+      rest = lines.pop() ?? ''
+      for (const line of lines) files.push(JSON.parse(line) as FileEntry)
+    }
+  })
+  return files
+}

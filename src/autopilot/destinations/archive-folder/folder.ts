@@ -1,0 +1,69 @@
+import path from 'node:path'
+import {err, ResultAsync, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Target} from '../../settings/target.js'
+import type {MarkedFolder} from '../marker.js'
+import {codeOf, SharedFolder} from '../shared-folder.js'
+
+/** The folder with the archives of one service, on a disk whose marker has been checked. */
+export interface ServiceFolder {
+  readonly root: string
+  readonly target: Target
+  readonly disk: MarkedFolder
+  readonly autopilot: Autopilot
+}
+
+/** Carries a failure through a byte stream, which can only throw. */
+export class StreamFailure extends Error {
+  constructor(readonly failure: Failure) {
+    super(failure.message)
+  }
+}
+
+export function addressOf({root, target}: Pick<ServiceFolder, 'root' | 'target'>): string {
+  return path.join(root, target.service.name)
+}
+
+/** Keeps the service's folder open during `use`, which receives undefined if the folder does not exist. */
+export async function withFolder<T>(
+  {root, target}: ServiceFolder,
+  use: (folder: SharedFolder | undefined) => Promise<T> | T,
+): Promise<T> {
+  const folder = SharedFolder.open(root, target.service.name)
+  try {
+    return await use(folder)
+  } finally {
+    folder?.close()
+  }
+}
+
+/** Runs code that throws. If the disk has disappeared in the meantime, that is reported instead of the error. */
+export function attempt<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
+  return ResultAsync.fromThrowable(async () => work())().orElse((error) => explain(at, action, error))
+}
+
+export function explain(at: ServiceFolder, action: 'read' | 'write to', error: unknown): Result<never, Failure> {
+  return at.disk.check().andThen(() => err(failureOf(at, action, error)))
+}
+
+/** True for the errors of a disk that is full, or whose filesystem cannot hold such a large file. */
+export function isOutOfSpace(error: unknown): boolean {
+  return ['EDQUOT', 'EFBIG', 'ENOSPC'].includes(codeOf(error) ?? '')
+}
+
+function failureOf(at: ServiceFolder, action: string, error: unknown): Failure {
+  if (error instanceof StreamFailure) return error.failure
+  const address = addressOf(at)
+  if (codeOf(error) === 'EFBIG') {
+    return failure('no-capacity', `the disk of ${address} cannot hold so large a file: FAT ends at 4 GiB`, {
+      hint: 'Format it with exFAT or ext4, or use backend: restic, which stores smaller files',
+    })
+  }
+
+  if (!isOutOfSpace(error)) return failure('task-failed', `cannot ${action} ${address}: ${(error as Error).message}`)
+  return at.target.destination.isPrimary
+    ? failure('no-capacity', 'the backup folder is full', {hint: 'Free some space, or keep fewer backups'})
+    : failure('no-capacity', `${address} is full`, {hint: 'Free some space, or keep fewer copies there'})
+}

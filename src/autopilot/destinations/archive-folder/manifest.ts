@@ -1,0 +1,146 @@
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import type {Listed} from '../../catalog/destination.js'
+import type {Label, Receipt} from '../../catalog/records.js'
+import {codeOf, type SharedFolder} from '../shared-folder.js'
+import type {SigningKey, Trust} from '../signing.js'
+import {parseSummary} from '../summary.js'
+
+/** Enough for the seal of a 40 TiB archive. */
+const MAX_BYTES = 2 ** 26
+/** `ID.FORMAT` or `ID.FORMAT.COMPRESSION`. The name can never lead out of the folder. */
+const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
+/** Errors that say nothing about the file, because this machine has run out of resources. */
+const EXHAUSTED = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
+
+const text = z.optional(z.string())
+const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string())})
+
+/** The manifest is written last, so an archive without one is incomplete. */
+const manifestSchema = z.object({
+  version: z.literal(1),
+  service: z.string(),
+  run: z.string(),
+  configFile: text,
+  computer: text,
+  host: text,
+  createdAt: z.string().check(z.refine((date) => !Number.isNaN(Date.parse(date)))),
+  archive: z.string().check(z.regex(ARCHIVE_NAME)),
+  compression: z.enum(['zstd', 'gzip', 'lz4', 'none']),
+  /** Checksum of the archive file. */
+  sha256: z.string(),
+  /** Absent in the oldest backups. */
+  seal: z.optional(sealSchema),
+  storedBytes: z.int(),
+  /** Total size of the files in the archive. */
+  sizeBytes: z.int(),
+  files: z.int(),
+  /** Checksums of `ID.files.gz`. */
+  fileList: z.optional(z.object({sha256: z.string(), seal: sealSchema})),
+  /** Set for the backup of a guest, which has no file list. */
+  opaque: z.optional(z.boolean()),
+  /** File name and notes of a guest's backup on its Proxmox storage. */
+  volume: text,
+  notes: text,
+  summary: z.optional(z.unknown()),
+  // Versions from before the catalog wrote these fields instead of `summary`.
+  parts: z.optional(z.unknown()),
+  warnings: z.optional(z.unknown()),
+  counts: z.optional(z.boolean()),
+})
+export type Manifest = z.infer<typeof manifestSchema>
+
+/** A manifest from the folder, with the result of checking its signature. */
+export interface StoredManifest extends Manifest {
+  readonly trust: Trust
+}
+
+/** Returns the ID with which the names of all files of a backup begin. The run ID may come from a guest's notes. */
+export function idFor({run, time}: Label): string {
+  const timestamp = new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')
+  return `${timestamp}Z-${run.replaceAll(/[^\w-]/g, '_').slice(0, 100)}`
+}
+
+function idOf({archive}: Pick<Manifest, 'archive'>): string {
+  return archive.slice(0, archive.indexOf('.'))
+}
+
+export function formatOf({archive}: Pick<Manifest, 'archive'>): string {
+  return archive.split('.')[1] ?? ''
+}
+
+export function isOpaque(manifest: Manifest): boolean {
+  return manifest.opaque === true || manifest.volume !== undefined || formatOf(manifest) !== 'tar'
+}
+
+/** Returns undefined if the file is missing, unreadable or not the manifest of the backup that its name promises. */
+export function readManifest(
+  folder: SharedFolder,
+  file: string,
+  service: string,
+  key: SigningKey | undefined,
+): StoredManifest | undefined {
+  try {
+    const {signature, ...signed} = JSON.parse(folder.readText(file, MAX_BYTES)) as Record<string, unknown>
+    const manifest = manifestSchema.safeParse(signed).data
+    if (manifest === undefined || `${idOf(manifest)}.json` !== file) return undefined
+    const trust = key?.check(signed, signature) ?? 'unsigned'
+    // A signed backup of another service must not pass for one of this service.
+    return {...manifest, trust: trust === 'signed' && manifest.service !== service ? 'unsigned' : trust}
+  } catch (error) {
+    if (EXHAUSTED.has(codeOf(error) ?? '')) throw error
+    return undefined
+  }
+}
+
+export function manifestText(manifest: Manifest, key: SigningKey | undefined): string {
+  return `${JSON.stringify({...manifest, signature: key?.sign(manifest)}, undefined, 2)}\n`
+}
+
+/**
+ * Describes a replica without reading its archive.
+ * @param medium the ID in the folder's marker
+ */
+export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
+  const stats = folder.stat(manifest.archive)
+  const message = visibleDamage(folder, manifest)
+  // A copy gets its own ctime. Where that has only whole seconds, as on FAT, the marker tells two disks apart.
+  const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
+  return {
+    receipt: receiptFrom(manifest),
+    isAuthentic: manifest.trust === 'signed',
+    fingerprint: fingerprintOf(folder, manifest.archive),
+    ...(stats !== undefined && {objectId: `${manifest.archive} ${stats.size} ${Math.floor(stats.ctimeMs)}${disk}`}),
+    ...(message !== undefined && {damage: {message}}),
+  }
+}
+
+/** The catalog compares this text with recorded ones, so its format must not change. */
+export function fingerprintOf(folder: SharedFolder, archive: string): string {
+  const stats = folder.stat(archive)
+  return `${stats?.size} ${stats?.ctimeMs ?? 0}`
+}
+
+/** Describes damage that shows without reading the archive. */
+export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): string | undefined {
+  const {archive, storedBytes, trust} = manifest
+  if (trust === 'changed') return `the manifest of ${idOf(manifest)} has changed since it was written`
+  const stats = folder.stat(archive)
+  if (stats === undefined) return `${archive} is gone`
+  if (!stats.isFile()) return `${archive} is not a regular file`
+  return stats.size === storedBytes ? undefined : `${archive} has ${stats.size} bytes instead of ${storedBytes}`
+}
+
+function receiptFrom(manifest: Manifest): Receipt {
+  const {computer, configFile, host, notes, parts, run, sizeBytes, volume, warnings} = manifest
+  return {
+    id: idOf(manifest),
+    run,
+    time: Date.parse(manifest.createdAt),
+    sizeBytes,
+    checksum: manifest.sha256,
+    ...defined({computer, configFile, host, notes, volume}),
+    ...defined(parseSummary(manifest.summary ?? {components: parts, warnings})),
+    ...(manifest.counts === false && {wasRejected: true}),
+  }
+}

@@ -1,0 +1,85 @@
+import {pipeline} from 'node:stream/promises'
+import {failureOfProgram, type Program, type Programs} from '../../programs/program.js'
+import type {Chunks} from '../../programs/streams.js'
+import type {BackupSettings, Compression} from '../../settings/settings.js'
+import {StreamFailure} from './folder.js'
+import {Damaged} from './sealed-file.js'
+
+const COMPRESSORS: Readonly<
+  Record<Exclude<Compression, 'none'>, {readonly suffix: string; pack(level?: number): string[]; unpack: string[]}>
+> = {
+  zstd: {suffix: '.zst', pack: (level = 3) => ['-q', '-T0', `-${level}`, '-c'], unpack: ['-q', '-d', '-c']},
+  gzip: {suffix: '.gz', pack: (level = 6) => [`-${Math.min(level, 9)}`, '-c'], unpack: ['-d', '-c']},
+  lz4: {suffix: '.lz4', pack: (level = 1) => ['-q', `-${Math.min(level, 12)}`, '-c'], unpack: ['-q', '-d', '-c']},
+}
+
+/** Returns the program that compresses archives, or undefined if they are stored uncompressed. */
+export function packerOf({
+  compression,
+  compressionLevel,
+}: Pick<BackupSettings, 'compression' | 'compressionLevel'>): Program | undefined {
+  return compression === 'none'
+    ? undefined
+    : {command: compression, args: COMPRESSORS[compression].pack(compressionLevel)}
+}
+
+/** Chooses the compression for a new archive. A base Debian system has gzip, but not zstd. */
+export async function availableCompression(
+  {compression, fallbackCompression}: Pick<BackupSettings, 'compression' | 'fallbackCompression'>,
+  programs: Programs,
+): Promise<Compression> {
+  if (compression === 'none' || fallbackCompression === undefined) return compression
+  const probed = await programs.run({command: compression, args: ['--version']})
+  return probed.isErr() && probed.error.kind === 'not-supported' ? fallbackCompression : compression
+}
+
+/** Returns the file extension of a compression, such as `.zst`. */
+export function suffixOf(compression: Compression): string {
+  return compression === 'none' ? '' : COMPRESSORS[compression].suffix
+}
+
+/** @throws the errors of `input`, and `StreamFailure` if the compressor fails */
+export function compressed(input: Chunks, packer: Program | undefined, programs: Programs): Chunks {
+  return packer === undefined ? input : pipeThrough(input, packer, programs, false)
+}
+
+/** @throws the errors of `input`, `Damaged` if the decompressor rejects the data, and `StreamFailure` if it is missing or killed */
+export function decompressed(input: Chunks, compression: Compression, programs: Programs): Chunks {
+  if (compression === 'none') return input
+  return pipeThrough(input, {command: compression, args: COMPRESSORS[compression].unpack}, programs, true)
+}
+
+/** @param validates true if an error exit of the program means that the input is damaged */
+async function* pipeThrough(input: Chunks, program: Program, programs: Programs, validates: boolean): Chunks {
+  const {ended, process: child, stop} = programs.start(program)
+  let inputError: Error | undefined
+  const watchedInput = async function* (): Chunks {
+    try {
+      for await (const chunk of input) yield chunk
+    } catch (error) {
+      // The input ends normally, so that the program exits; the error is thrown below.
+      inputError = error as Error
+    }
+  }
+  // A write fails only if the program has ended, and then its exit status says more.
+  pipeline(watchedInput(), child.stdin).catch(() => {})
+  let isDrained = false
+  let outputError: Error | undefined
+  try {
+    for await (const chunk of child.stdout) yield chunk as Buffer
+    isDrained = true
+  } catch (error) {
+    // Bun destroys the output of a program that it could not start. The exit status names that cause.
+    outputError = error as Error
+  } finally {
+    if (!isDrained) stop()
+  }
+
+  const end = await ended
+  if (inputError !== undefined) throw inputError
+  const failed = failureOfProgram(program, end)
+  if (failed === undefined && outputError !== undefined) throw outputError
+  if (failed === undefined) return
+  if (validates && isDrained && end.code !== undefined) throw new Damaged(`the archive is damaged: ${failed.message}`)
+  throw new StreamFailure(failed)
+}

@@ -1,0 +1,163 @@
+import {createHash} from 'node:crypto'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {fail, failure} from '../../../domain/failure.js'
+import {unreadable, type Async, type Payload, type ReadFailure, type Sink} from '../../catalog/payload.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../catalog/records.js'
+import {drain, type Chunks} from '../../programs/streams.js'
+import {filesInTar} from '../../sources/unpack.js'
+import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
+import {signingKeyOf} from '../signing.js'
+import {readFileList} from './file-list.js'
+import {addressOf, attempt, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
+import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
+import {decompressed} from './packing.js'
+import {Damaged, modified, readSealed, sealerOf} from './sealed-file.js'
+
+type OnDamage = (damage: Damage) => void
+
+/** Errors that mean that the file is gone, was replaced by a link, or cannot be read from the disk. */
+const LOST = new Set(['EBADMSG', 'EIO', 'ELOOP', 'ENOENT', 'EUCLEAN'])
+
+/** Opens a replica as a stream and as an archive file. Fails with `check-failed` if it is visibly damaged. */
+export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDamage): Async<Payload> {
+  return manifestFor(at, receipt, onDamage).map((manifest): Payload => {
+    const {compression, storedBytes} = manifest
+    const format = formatOf(manifest)
+    const read = archiveReader(at, manifest, false)
+    const readUnpacked = (sink: Sink) =>
+      deliver(at, decompressed(read(0), compression, at.autopilot.programs), sink, onDamage).map(() => [])
+    const prefixChecksum = (bytes: number): Async<string> => {
+      const hash = createHash('sha256')
+      const hashPrefix: Sink = async (chunks) => {
+        let left = bytes
+        for await (const chunk of chunks) {
+          hash.update(chunk.subarray(0, left))
+          left -= chunk.length
+          if (left <= 0) return
+        }
+      }
+      return deliver(at, read(0), hashPrefix, onDamage).map(() => hash.digest('hex'))
+    }
+    return {
+      stream: {format, ...(isOpaque(manifest) && {isOpaque: true}), read: readUnpacked},
+      archive: {
+        format,
+        compression,
+        storedBytes,
+        read: (start, sink) => deliver(at, read(start), sink, onDamage),
+        prefixChecksum,
+      },
+    }
+  })
+}
+
+/** Reads and decompresses a replica from the storage medium. */
+export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadResult> {
+  let damage: Damage | undefined
+  const onDamage: OnDamage = (found) => (damage = found)
+  return safeTry(async function* () {
+    const manifest = yield* manifestFor(at, receipt, onDamage)
+    // Taken before the read, so that the next listing notices a change during the read.
+    const fingerprint = yield* attempt(at, 'read', () =>
+      withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
+    )
+    const stored = archiveReader(at, manifest, true)(0)
+    yield* deliver(at, decompressed(stored, manifest.compression, at.autopilot.programs), drain, onDamage)
+    return ok<ReadResult>({kind: 'read', sizeBytes: manifest.sizeBytes, checksum: manifest.sha256, fingerprint})
+  }).orElse((failed) => (damage === undefined ? err(failed) : ok<ReadResult>({kind: 'damaged', ...damage})))
+}
+
+/** Lists the files of a replica from its signed list. Without an intact list, it reads the archive. */
+export function listFiles(at: ServiceFolder, receipt: Receipt): Async<readonly FileEntry[]> {
+  return safeTry(async function* () {
+    const manifest = yield* manifestFor(at, receipt, () => {})
+    if (formatOf(manifest) !== 'tar') return fail('not-supported', `${receipt.id} contains disk images, not files`)
+    const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
+    const name = `${receipt.id}.files.gz`
+    const listed = yield* attempt(at, 'read', () =>
+      withFolder(at, (folder) => folder && seal && readFileList(folder, name, seal).catch(() => undefined)),
+    )
+    if (listed !== undefined) return ok(listed)
+
+    const tar = decompressed(archiveReader(at, manifest, false)(0), manifest.compression, at.autopilot.programs)
+    return filesInTar((sink) => deliver(at, tar, sink, () => {}))
+  })
+}
+
+/** True if an error from reading a stored file proves it damaged, provided that its disk is still there. */
+export function isDamage(error: unknown): error is Error {
+  return error instanceof Damaged || error instanceof UnexpectedEntry || LOST.has(codeOf(error) ?? '')
+}
+
+/** Returns the manifest that belongs to a receipt. Someone may have put another backup in its place. */
+function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDamage): Async<StoredManifest> {
+  const {name} = at.target.service
+  const found = withFolder(at, (folder) => {
+    const manifest = folder && readManifest(folder, `${id}.json`, name, signingKeyOf(at.autopilot))
+    if (folder === undefined || manifest === undefined)
+      throw new Damaged(`backup ${id} of ${name} not found in ${addressOf(at)}`)
+    const damage = visibleDamage(folder, manifest)
+    if (damage !== undefined) throw new Damaged(damage)
+    if (checksum !== undefined && manifest.sha256 !== checksum)
+      throw new Damaged(`${id} was replaced by another backup`)
+    return manifest
+  })
+  return ResultAsync.fromPromise(found, (error) => error).orElse((error) => readFailure(at, error, onDamage))
+}
+
+/** Returns a function that reads the archive file from an offset, and yields only bytes that match the manifest. */
+function archiveReader(at: ServiceFolder, manifest: StoredManifest, fromMedium: boolean): (start: number) => Chunks {
+  const {archive, sha256, storedBytes} = manifest
+  let seal = manifest.trust === 'signed' ? manifest.seal : undefined
+  return async function* (start) {
+    const folder = SharedFolder.open(at.root, at.target.service.name)
+    if (folder === undefined) throw new Damaged(`${archive} is gone`)
+    try {
+      // An unsigned seal proves nothing, so a new one is computed while the file is compared with its checksum.
+      if (seal === undefined) {
+        const measured = (await sealerOf(folder.read(archive, {end: storedBytes, fromMedium}))).end()
+        if (measured.sha256 !== sha256) throw modified(folder, archive)
+        seal = measured.seal
+      }
+
+      yield* readSealed(folder, archive, seal, {start, fromMedium})
+    } finally {
+      folder.close()
+    }
+  }
+}
+
+/** Passes stored data to a sink, and tells failures of the replica from failures of the sink. */
+function deliver(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDamage): Async<void> {
+  let readError: unknown
+  const chunks = (async function* () {
+    try {
+      for await (const chunk of stored) yield chunk
+    } catch (error) {
+      readError = error
+      throw error
+    }
+  })()
+  // `Readable.from` throws the sink's own error into its generator. This layer keeps that from counting as a read error.
+  const forward = async function* (): Chunks {
+    for await (const chunk of chunks) yield chunk
+  }
+  return safeTry(async function* () {
+    const consumed = await ResultAsync.fromThrowable(async () => sink(forward()))()
+    await chunks.return()
+    if (readError !== undefined) yield* readFailure(at, readError, onDamage)
+    return consumed.mapErr((error) =>
+      failure(isOutOfSpace(error) ? 'no-capacity' : 'task-failed', (error as Error).message),
+    )
+  })
+}
+
+function readFailure(at: ServiceFolder, error: unknown, onDamage: OnDamage): Result<never, ReadFailure> {
+  const failed = isDamage(error)
+    ? at.disk.check().andThen(() => {
+        onDamage({message: error.message})
+        return fail('check-failed', error.message)
+      })
+    : explain(at, 'read', error)
+  return failed.mapErr(unreadable)
+}

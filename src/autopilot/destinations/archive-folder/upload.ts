@@ -1,0 +1,224 @@
+import {ok, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
+import type {Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
+import type {ArchiveFile, Async, Payload, Stream} from '../../catalog/payload.js'
+import type {Label, Summary} from '../../catalog/records.js'
+import {drain} from '../../programs/streams.js'
+import type {Compression} from '../../settings/settings.js'
+import {isAbandoned} from '../abandoned.js'
+import {SharedFolder, UNFINISHED} from '../shared-folder.js'
+import {signingKeyOf} from '../signing.js'
+import {createFileList, readFileList, type FileListWriter} from './file-list.js'
+import {addressOf, attempt, StreamFailure, type ServiceFolder} from './folder.js'
+import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
+import {availableCompression, decompressed, suffixOf} from './packing.js'
+import {isDamage} from './read.js'
+import {modified, readSealed, type Checksums} from './sealed-file.js'
+import {copyArchive, writeStream, type Draft} from './write.js'
+
+/** A format becomes a file extension, so it must not collide with the other files of a backup. */
+const FORMAT = /^(?!json$|files$|part$)\w+$/
+
+interface UploadContext {
+  readonly at: ServiceFolder
+  readonly folder: SharedFolder
+  readonly id: string
+  readonly label: Label
+  readonly options: UploadOptions
+  /** For streams. A copied archive keeps its compression. */
+  readonly compression: Compression
+}
+
+/** An archive whose data has been written, but not yet read back. */
+interface Pending extends Draft, Checksums {
+  readonly sizeBytes: number
+  /** Absent for the backup of a guest. */
+  readonly list: FileListWriter | undefined
+  /** Absent until the list is complete. A copied archive is listed when it is read back. */
+  readonly fileList?: Checksums | undefined
+}
+
+/** Prepares to store an archive. Its files end in `.part` until `commit`, so a replica with the same ID stays until then. */
+export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
+  return safeTry(async function* () {
+    if (at.disk.medium === undefined) return fail('refused', `cannot create ${addressOf(at)} in a read-only run`)
+    const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
+    const id = yield* attempt(at, 'write to', () => idFor(label))
+    const folder = yield* attempt(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))
+    yield* attempt(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())
+    return ok(uploadTo({at, folder, id, label, options, compression}))
+  })
+}
+
+/** Deletes all files of a backup. The manifest goes first, so that an interrupted deletion leaves nothing that is listed. */
+export function removeBackup(folder: SharedFolder, id: string): void {
+  folder.remove(`${id}.json`)
+  for (const name of folder.names()) if (name.startsWith(`${id}.`)) folder.remove(name)
+}
+
+function uploadTo(context: UploadContext): Upload {
+  const {at, folder, id, options} = context
+  const {original} = options
+  let pending: Pending | undefined
+  let list: FileListWriter | undefined
+  let listFile = `${id}.files.gz${UNFINISHED}`
+  /** The unfinished file that a later attempt can continue. */
+  let resumable: string | undefined
+
+  /** Names the archive, and starts its file list if it gets one. */
+  function start(format: string, compression: Compression, isOpaque: boolean): Async<Draft> {
+    if (!FORMAT.test(format))
+      return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
+    return attempt(at, 'write to', async () => {
+      if (format === 'tar' && !isOpaque) list = await createFileList(folder, listFile)
+      return {folder, archive: `${id}.${format}${suffixOf(compression)}`, compression}
+    })
+  }
+
+  function pack(stream: Stream): Async<Written> {
+    return safeTry(async function* () {
+      const draft = yield* start(stream.format, context.compression, stream.isOpaque === true)
+      const {seal, sha256, streamBytes, warnings} = yield* writeStream(at, draft, stream, list?.listing)
+      const fileList = yield* attempt(at, 'write to', () => list?.finish())
+      const sizeBytes = original?.sizeBytes ?? list?.listing.bytes ?? streamBytes
+      pending = {...draft, seal, sha256, sizeBytes, list, fileList}
+      const files = fileList && (() => attempt(at, 'read', () => readFileList(folder, listFile, fileList.seal)))
+      return ok<Written>({sizeBytes, warnings, ...defined({files})})
+    })
+  }
+
+  function copy(source: ArchiveFile, isOpaque: boolean): Async<Written> {
+    return safeTry(async function* () {
+      const draft = yield* start(source.format, source.compression, isOpaque)
+      const unfinished = `${draft.archive}${UNFINISHED}`
+      resumable = unfinished
+      // An earlier attempt may have been interrupted between renaming the archive and renaming the manifest.
+      yield* attempt(at, 'write to', () => {
+        const isOrphan = folder.stat(`${id}.json`) === undefined && folder.stat(draft.archive)?.isFile() === true
+        if (isOrphan) folder.rename(draft.archive, unfinished)
+      })
+      const checksums = yield* copyArchive(at, draft, source, original?.checksum)
+      const sizeBytes = original?.sizeBytes ?? source.storedBytes
+      pending = {...draft, ...checksums, sizeBytes, list}
+      return ok<Written>({sizeBytes, warnings: []})
+    })
+  }
+
+  function write({archive, stream}: Payload): Async<Written> {
+    if (archive !== undefined) return copy(archive, stream?.isOpaque === true || original?.volume !== undefined)
+    if (stream !== undefined) return pack(stream)
+    return failAsync('not-supported', `${addressOf(at)} can store only archives and streams`)
+  }
+
+  /** Wrong data cannot be continued, and a file that does not fit would take the space of all other copies. */
+  function stopResumingAfter({kind}: Failure): void {
+    if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
+  }
+
+  return {
+    write: (payload) => write(payload).orTee(stopResumingAfter),
+
+    commit: (summary) =>
+      safeTry(async function* () {
+        const written = pending
+        if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
+        const fileList = yield* attempt(at, 'write to', () => readBack(at, written))
+        const manifest = manifestOf(context, {...written, fileList}, summary)
+        const listed = yield* attempt(at, 'write to', () => publish(context, manifest))
+        listFile = `${id}.files.gz`
+        yield* at.disk.check()
+        return ok(listed)
+      }).orTee(stopResumingAfter),
+
+    async close() {
+      await list?.close().catch(() => {})
+      // If this fails, the next upload removes the files.
+      await attempt(at, 'write to', () =>
+        folder.closeAfter(() => {
+          const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
+          for (const name of unfinished) if (name !== resumable) folder.remove(name)
+        }),
+      )
+    },
+  }
+}
+
+function manifestOf({at, label, options}: UploadContext, pending: Pending, summary: Summary): Manifest {
+  return {
+    version: 1,
+    service: at.target.service.name,
+    run: label.run,
+    configFile: label.configFile,
+    computer: label.computer,
+    host: label.host,
+    createdAt: new Date(label.time).toISOString(),
+    archive: pending.archive,
+    compression: pending.compression,
+    sha256: pending.sha256,
+    seal: pending.seal,
+    storedBytes: pending.seal.bytes,
+    sizeBytes: pending.sizeBytes,
+    files: pending.list?.listing.files ?? 1,
+    fileList: pending.fileList,
+    opaque: pending.list === undefined ? true : undefined,
+    volume: options.original?.volume,
+    notes: options.original?.notes,
+    summary,
+    counts: options.original?.wasRejected ? false : undefined,
+  }
+}
+
+/** Signs the manifest and gives all files their final names. The manifest goes last, because it makes the replica visible. */
+function publish({at, folder, id, options}: UploadContext, manifest: Manifest): Listed {
+  const key = signingKeyOf(at.autopilot)
+  const files = [manifest.archive, ...(manifest.fileList === undefined ? [] : [`${id}.files.gz`]), `${id}.json`]
+  folder.remove(`${id}.json${UNFINISHED}`)
+  folder.createText(`${id}.json${UNFINISHED}`, manifestText(manifest, key))
+  for (const file of files) folder.rename(`${file}${UNFINISHED}`, file)
+  folder.flush()
+
+  const replaced = options.replaces?.id
+  if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
+  // The replaced replica may have had another compression, and therefore another file name.
+  for (const name of folder.names()) if (name.startsWith(`${id}.`) && !files.includes(name)) folder.remove(name)
+  return listedFrom(folder, {...manifest, trust: key === undefined ? 'unsigned' : 'signed'}, at.disk.medium)
+}
+
+/** Reads a new archive from the storage medium and decompresses it. Returns the checksums of its file list. */
+async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums | undefined> {
+  const {compression, fileList, folder, list, seal} = pending
+  const name = `${pending.archive}${UNFINISHED}`
+  const read = () =>
+    decompressed(readSealed(folder, name, seal, {fromMedium: true}), compression, at.autopilot.programs)
+  const listing = fileList === undefined ? list?.listing : undefined
+  try {
+    let fingerprint = fingerprintOf(folder, name)
+    await drain(listing?.through(read()) ?? read())
+    await listing?.end()
+    // Someone may have changed blocks that were already read. A network share may also just have updated its times late.
+    if (fingerprintOf(folder, name) !== fingerprint) {
+      fingerprint = fingerprintOf(folder, name)
+      await drain(read())
+    }
+
+    if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes)
+      throw modified(folder, name)
+  } catch (error) {
+    throw isDamage(error) ? new StreamFailure(failure('check-failed', error.message)) : error
+  }
+
+  return fileList ?? list?.finish()
+}
+
+/**
+ * Deletes the unfinished files of runs that failed or were killed.
+ * @param id the backup whose files are kept, so that its copy can be continued
+ */
+function removeAbandoned({autopilot}: ServiceFolder, folder: SharedFolder, currentRun: string, id: string): void {
+  for (const name of folder.names()) {
+    if (!name.endsWith(UNFINISHED) || name.startsWith(`${id}.`)) continue
+    const [, run = ''] = /Z-([^.]+)/.exec(name) ?? []
+    if (isAbandoned(run, folder.stat(name)?.mtimeMs ?? 0, currentRun, autopilot)) folder.remove(name)
+  }
+}

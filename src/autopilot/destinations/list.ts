@@ -1,0 +1,52 @@
+import {errAsync, okAsync} from 'neverthrow'
+import {failAsync} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Destination} from '../catalog/destination.js'
+import type {Async} from '../catalog/payload.js'
+import type {Drivers, Source} from '../catalog/source.js'
+import {kindOf} from '../services/list.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {sharedDestination, targetsBefore, type Target} from '../settings/target.js'
+import {isSameAddress} from '../state/backup-folder.js'
+import {archiveFolder} from './archive-folder/destination.js'
+import type {DestinationKind} from './kind.js'
+import {proxmoxStorage} from './proxmox-storage/destination.js'
+import {resticRepository} from './restic/destination.js'
+
+/** All kinds of destinations. A target uses the first kind that matches its settings. */
+const DESTINATIONS: readonly DestinationKind[] = [proxmoxStorage, resticRepository, archiveFolder]
+
+/** The sources and destinations that ship with the autopilot. */
+export class BuiltInDrivers implements Drivers {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  source(service: ServiceSettings): Source {
+    return kindOf(service).source(service, this.autopilot)
+  }
+
+  destination(target: Target): Async<Destination> {
+    const kind = destinationKind(target)
+    if (kind !== undefined) return okAsync().andThen(() => this.open(kind, target))
+    return failAsync('config-invalid', 'no folder chosen for backups of files', {
+      hint: `Set backup.root in ${this.autopilot.settings.file}, e.g. /mnt/backups`,
+    })
+  }
+
+  private open(kind: DestinationKind, target: Target): Async<Destination> {
+    return kind.open(target, this.autopilot).map((destination) => ({
+      ...destination,
+      // Comparing the listings is not enough: two empty destinations look different until both have stored a backup.
+      begin: (label, options) => {
+        const same = targetsBefore(this.autopilot.settings, target).find(
+          (other) =>
+            destinationKind(other) === kind && isSameAddress(kind.addressOf?.(target), kind.addressOf?.(other)),
+        )
+        return same === undefined ? destination.begin(label, options) : errAsync(sharedDestination(target, same))
+      },
+    }))
+  }
+}
+
+function destinationKind(target: Target): DestinationKind | undefined {
+  return DESTINATIONS.find((candidate) => candidate.matches(target))
+}

@@ -1,0 +1,183 @@
+import {createHash, randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, Result, safeTry} from 'neverthrow'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {DestinationSettings} from '../settings/settings.js'
+import {doesAnswer, unmounted} from '../state/backup-folder.js'
+import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
+
+/** The file that identifies a backup folder. If the folder's disk is not mounted, the marker is missing. */
+const MARKER = '.homelab-backups'
+const MAX_MARKER_BYTES = 4096
+/** Long enough for a sleeping disk or server to wake up. */
+const ANSWER_MS = 20_000
+/** The errors of a mount whose disk or server has disappeared. */
+const DISCONNECTED = new Set(['EHOSTDOWN', 'EHOSTUNREACH', 'EIO', 'ENODEV', 'ENOTCONN', 'ENXIO', 'ESTALE', 'ETIMEDOUT'])
+
+/** The root folder of a destination on this machine. */
+export interface MarkedFolder {
+  /** The ID in the marker. Absent if the folder was never used. */
+  readonly medium?: string
+  /** Device number of the filesystem on which the folder is, or on which it would be created. */
+  readonly device: number
+  /** Fails if the disk has been removed or swapped since. Call it before reporting a replica as stored, missing or damaged. */
+  check(): Result<void, Failure>
+}
+
+type Named = Pick<DestinationSettings, 'isPrimary' | 'name'>
+
+/**
+ * Checks that a folder responds, and that it is on a disk that the destination has used or adopted. Fails with `unreachable`, or
+ * with `refused` and the reason `folder-away`, if it is not; `isAway` recognizes both.
+ * @param create create the folder and its marker on first use; ignored if `folderUse` is `read`
+ */
+export function openMarkedFolder(
+  root: string,
+  destination: Named,
+  autopilot: Autopilot,
+  {create}: {readonly create: boolean},
+): Async<MarkedFolder> {
+  return safeTry(async function* () {
+    yield* await autopilot.part(FolderProbes).probe(root)
+    const mayWrite = autopilot.installation.folderUse !== 'read'
+    const isFirstUse = autopilot.state.rootId(root) === undefined
+    let id = yield* readMarker(root)
+    if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(otherDisk(root, destination))
+    if (id === undefined) yield* requireMounted(root, destination)
+    if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
+    if (id !== undefined && isFirstUse && mayWrite) remember(root, id, autopilot)
+
+    const device = yield* attempt(root, 'read', () => deviceOf(root))
+    const check = (): Result<void, Failure> =>
+      readMarker(root).andThen((now) => (id === undefined || now === id ? ok() : err(otherDisk(root, destination))))
+    return ok({...(id !== undefined && {medium: printable(id)}), device, check})
+  })
+}
+
+/** Accepts the disk that is at `root` now, even if /etc/fstab expects another one. Disks that were used earlier stay valid. */
+export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
+  return safeTry(async function* () {
+    if (autopilot.installation.folderUse === 'read') return fail('refused', `cannot adopt ${root} in a read-only run`)
+    yield* await autopilot.part(FolderProbes).probe(root)
+    yield* attempt(root, 'write to', () => removeInvalidMarker(root))
+    const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))
+    remember(root, id, autopilot)
+    return ok()
+  })
+}
+
+/** Returns the command that accepts another disk or repository for a destination. */
+export function adoptCommand({isPrimary, name}: Named): string {
+  return `homelab autopilot backup adopt${isPrimary ? '' : ` ${shellWord(name)}`}`
+}
+
+/** Probes each folder once per run, so that a dead server delays only the first service. */
+class FolderProbes {
+  readonly #answers = new Map<string, Promise<boolean>>()
+
+  async probe(root: string): Promise<Result<void, Failure>> {
+    const answer = this.#answers.get(root) ?? doesAnswer(root, ANSWER_MS)
+    this.#answers.set(root, answer)
+    return (await answer) ? ok() : err(unreachable(root))
+  }
+}
+
+/** The first ID is stored under the folder's path, and each further one under its own key. */
+function remember(root: string, id: string, {state}: Autopilot): void {
+  state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
+}
+
+function isAdopted(root: string, id: string | undefined, {state}: Autopilot): boolean {
+  return id !== undefined && (state.rootId(root) === id || state.rootId(adoptionKey(root, id)) === id)
+}
+
+function adoptionKey(root: string, id: string): string {
+  return `marker ${printable(id)} ${root}`
+}
+
+/** Others may have written anything to the marker. */
+function printable(id: string): string {
+  return /^[\w-]{1,64}$/.test(id) ? id : createHash('sha256').update(id).digest('hex')
+}
+
+function deviceOf(folder: string): number {
+  return fs.statSync(folder, {throwIfNoEntry: false})?.dev ?? deviceOf(path.dirname(folder))
+}
+
+function readMarker(root: string): Result<string | undefined, Failure> {
+  return attempt(root, 'read', () => SharedFolder.open(root)?.closeAfter(markerIn))
+}
+
+function markerIn(folder: SharedFolder): string | undefined {
+  return folder.stat(MARKER) === undefined ? undefined : folder.readText(MARKER, MAX_MARKER_BYTES).trim()
+}
+
+function writeMarker(root: string): Result<string, Failure> {
+  return attempt(root, 'write to', () => {
+    fs.mkdirSync(root, {recursive: true, mode: 0o700})
+    return SharedFolder.create(root).closeAfter(createMarker)
+  })
+}
+
+function createMarker(folder: SharedFolder): string {
+  try {
+    const id = randomUUID()
+    folder.createText(MARKER, `${id}\n`)
+    return id
+  } catch (error) {
+    // Another process may have just created the marker.
+    if (codeOf(error) === 'EEXIST') return folder.readText(MARKER, MAX_MARKER_BYTES).trim()
+    throw error
+  }
+}
+
+function removeInvalidMarker(root: string): void {
+  SharedFolder.open(root)?.closeAfter((folder) => {
+    try {
+      markerIn(folder)
+    } catch (error) {
+      if (!(error instanceof UnexpectedEntry)) throw error
+      folder.remove(MARKER)
+    }
+  })
+}
+
+function requireMounted(root: string, destination: Named): Result<void, Failure> {
+  const table = (file: string): string => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '')
+  const found = attempt(root, 'read', () =>
+    unmounted(fs.existsSync(root) ? fs.realpathSync(root) : root, table('/etc/fstab'), table('/proc/self/mounts')),
+  )
+  return found.andThen((mountPoint) => {
+    if (mountPoint === undefined) return ok()
+    return fail('refused', `no disk is mounted on ${mountPoint}, although /etc/fstab has one for it`, {
+      hint: `Mount it: mount ${shellWord(mountPoint)}. To use the folder as it is: ${adoptCommand(destination)}`,
+      details: {reason: 'folder-away', root},
+    })
+  })
+}
+
+function otherDisk(root: string, destination: Named): Failure {
+  return failure('refused', `${root} is not the folder that earlier backups are in; is its disk connected?`, {
+    hint: `Check whether its disk is mounted. For a new disk, once it is mounted: ${adoptCommand(destination)}`,
+    details: {reason: 'folder-away', root},
+  })
+}
+
+function unreachable(root: string): Failure {
+  return failure('unreachable', `${root} does not answer`, {hint: 'Check its disk, or the server that it is on'})
+}
+
+function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): Result<T, Failure> {
+  return Result.fromThrowable(work, (error) => {
+    const code = codeOf(error) ?? ''
+    if (DISCONNECTED.has(code)) return unreachable(root)
+    const kind = code === 'ENOSPC' || code === 'EDQUOT' ? 'no-capacity' : 'refused'
+    return failure(kind, `cannot ${action} ${root}: ${(error as Error).message}`, {
+      hint: 'Check its permissions and free space, or set backup.root to another folder',
+    })
+  })()
+}

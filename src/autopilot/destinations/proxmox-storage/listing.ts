@@ -1,0 +1,140 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {ownerLabel, parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import type {Listed, Listing, ListOptions} from '../../catalog/destination.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Receipt} from '../../catalog/records.js'
+import {guestSelector} from '../../settings/settings.js'
+import {sharedDestination, targetsBefore} from '../../settings/target.js'
+import {ownershipOf} from './ownership.js'
+import {
+  cannotList,
+  isProxmoxStorage,
+  listedOf,
+  markedVolumes,
+  StorageCache,
+  storageOf,
+  type StorageContext,
+} from './volumes.js'
+
+/** Where the backups of a service are expected. */
+interface Location {
+  /** Undefined if the guest was deleted. Its storage and VMID may then be unknown, too. */
+  readonly guest: Guest | undefined
+  readonly storage: string | undefined
+  readonly vmid: number | undefined
+}
+
+/** Lists the marked backups of a service, newest first. */
+export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {
+  return safeTry(async function* () {
+    const location = yield* locate(context, known)
+    const {guest, storage, vmid} = location
+    const expected = yield* listExpected(context, location, known)
+    // After the guest or the state database was lost, the backups of a former guest may be all there is to restore.
+    const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
+    // The other storages contain the originals of copies, so only the primary destination lists them.
+    const isEverywhere = context.destination.isPrimary === true && (withOthers || guest === undefined)
+    const others = withOthers || hasNothingElse ? yield* listOthers(context, location, isEverywhere) : []
+    const prunesItself =
+      storage !== undefined && (await context.autopilot.part(StorageCache).prunesItself(context.pve, storage))
+    return ok({
+      address: storage === undefined ? 'the storages of the cluster' : `storage ${storage}`,
+      ...(vmid !== undefined && {medium: String(vmid)}),
+      ...(prunesItself && {prunesItself}),
+      replicas: [...expected, ...others].sort((a, b) => b.receipt.time - a.receipt.time),
+    })
+  })
+}
+
+function locate(context: StorageContext, known: readonly Receipt[]): Async<Location> {
+  const {destination, pve, service} = context
+  return safeTry(async function* () {
+    const found = await pve.service(GuestService).find(...guestSelector(service))
+    if (found.isOk()) {
+      const storage = yield* storageOf(context, found.value)
+      yield* await checkDistinct(context, found.value, storage)
+      return ok({guest: found.value, storage, vmid: found.value.vmid})
+    }
+
+    if (found.error.kind !== 'not-found') return err(found.error)
+    const [newest] = known.toSorted((a, b) => b.time - a.time)
+    const recorded = parseBackupVolume(newest?.id ?? '')
+    if (recorded !== undefined) return ok({guest: undefined, storage: recorded.storage, vmid: recorded.vmid})
+    const storage = await storageOf(context, undefined)
+    // The primary storage may depend on the node, which is unknown for a deleted guest.
+    if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
+      return err(storage.error)
+    return ok({guest: undefined, storage: storage.unwrapOr(undefined), vmid: service.vmid})
+  })
+}
+
+/** Comparing the listings is not enough: two empty destinations look different until both have stored a backup. */
+async function checkDistinct(context: StorageContext, guest: Guest, storage: string): Promise<Result<void, Failure>> {
+  for (const other of targetsBefore(context.autopilot.settings, context).filter(isProxmoxStorage)) {
+    const otherStorage = await storageOf({...context, ...other}, guest).unwrapOr(undefined)
+    if (otherStorage === storage) return err(sharedDestination(context, other))
+  }
+
+  return ok()
+}
+
+/** Fails unless the storage can be listed on all its nodes, because backups would otherwise appear to be missing. */
+function listExpected(
+  context: StorageContext,
+  {guest, storage, vmid}: Location,
+  known: readonly Receipt[],
+): Async<Listed[]> {
+  return safeTry(async function* () {
+    if (storage === undefined || vmid === undefined) return ok([])
+    const [type] = guestSelector(context.service)
+    const inventory = context.pve.service(BackupInventoryService)
+    const {backups, unseen} = yield* inventory.list({storages: [storage]}, [{vmid, type}])
+    if (unseen[0] !== undefined) return err(cannotList(unseen[0]))
+    const volumes = markedVolumes(context, backups)
+    const {foreign, own} = await ownershipOf(context, guest, volumes, known)
+    const replicas: Listed[] = []
+    for (const volume of volumes) {
+      // Some storages report no size, which must not look like a truncated backup.
+      const sizeBytes = volume.sizeBytes ?? known.find(({id}) => id === volume.volume)?.sizeBytes
+      const listed = await listedOf(context, {...volume, ...defined({sizeBytes})})
+      const isAuthentic = own.has(volume.volume)
+      let origin: string | undefined
+      if (foreign.has(volume.volume)) origin = 'another guest with the same VMID'
+      else if (guest === undefined && !isAuthentic) origin = formerGuest(volume)
+      replicas.push({...listed, isAuthentic, ...defined({origin})})
+    }
+
+    return ok(replicas)
+  })
+}
+
+/** Lists the marked backups with another VMID, and with `isEverywhere` also those on other storages. */
+function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
+  const {autopilot, pve, service} = context
+  const [type] = guestSelector(service)
+  return safeTry(async function* () {
+    const {backups, unseen} = yield* isEverywhere || storage === undefined
+      ? autopilot.part(StorageCache).everything(pve)
+      : pve.service(BackupInventoryService).list({storages: [storage]})
+    const volumes = markedVolumes(context, backups)
+    if (guest === undefined && volumes.length === 0 && unseen[0] !== undefined) return err(cannotList(unseen[0]))
+    const replicas: Listed[] = []
+    for (const volume of volumes) {
+      const hasVmid = vmid !== undefined && volume.vmid === vmid && volume.type === type
+      if (hasVmid && volume.storage === storage) continue
+      const origin = hasVmid ? `storage ${volume.storage}` : formerGuest(volume)
+      replicas.push({...(await listedOf(context, volume)), isAuthentic: false, origin})
+    }
+
+    return ok(replicas)
+  })
+}
+
+function formerGuest({type, vmid}: Backup): string {
+  return vmid === undefined ? 'an unknown guest' : `former ${ownerLabel(defined({type, vmid}))}`
+}

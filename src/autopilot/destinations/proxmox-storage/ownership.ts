@@ -1,0 +1,95 @@
+import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {leavesOpen} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import {identityOf, isSameGuest} from '../../../domain/guest/identity.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Receipt} from '../../catalog/records.js'
+import {guestSelector} from '../../settings/settings.js'
+import type {MarkedVolume, StorageContext} from './volumes.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+/** Volume IDs by owner. A volume is in neither set if its owner could not be determined. */
+export interface Ownership {
+  readonly own: ReadonlySet<string>
+  readonly foreign: ReadonlySet<string>
+}
+
+/** Limits the requests of one listing. Results are recorded, so the next listing continues with the remaining volumes. */
+const MAX_CONFIG_READS = 32
+
+/**
+ * Decides which volumes belong to the service's guest. The mark and the VMID are not enough: Proxmox VE reuses VMIDs, and other
+ * servers write to the same storage. Usually all volumes are known, and no request is needed.
+ * @param guest undefined if it was deleted
+ * @param volumes the marked volumes with the guest's VMID, newest first
+ */
+export async function ownershipOf(
+  context: StorageContext,
+  guest: Guest | undefined,
+  volumes: readonly MarkedVolume[],
+  known: readonly Receipt[],
+): Promise<Ownership> {
+  const knownIds = new Set(known.map(({id}) => id))
+  const knownRuns = new Set(known.map(({run}) => run))
+  // A run makes one backup per storage, and none of a deleted guest. Any further volume with its ID has a copied note.
+  const isFromOwnRun = ({run}: MarkedVolume): boolean =>
+    guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
+  const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
+  const unknown = volumes.filter((volume) => !recorded.includes(volume))
+  const own = new Set(recorded.map(({volume}) => volume))
+  const reference = unknown.length === 0 ? undefined : await referenceConfig(context, guest, recorded)
+  if (reference === undefined) return {own, foreign: new Set()}
+  const compared = await compareConfigs(context, reference, unknown)
+  const matching = unknown.filter(({run, volume}) => compared.own.has(volume) && !knownRuns.has(run))
+  return {own: new Set([...own, ...matching.map(({volume}) => volume)]), foreign: compared.foreign}
+}
+
+/** Prefers the configuration in a recorded backup, because the current guest with that VMID may be someone else's. */
+async function referenceConfig(
+  context: StorageContext,
+  guest: Guest | undefined,
+  recorded: readonly MarkedVolume[],
+): Promise<Config | undefined> {
+  const [newest] = recorded
+  if (newest !== undefined) return savedConfig(context, newest).unwrapOr(undefined)
+  return guest && context.pve.repository(GuestRepository).config(guest).unwrapOr(undefined)
+}
+
+async function compareConfigs(
+  context: StorageContext,
+  reference: Config,
+  volumes: readonly MarkedVolume[],
+): Promise<Ownership> {
+  const {state} = context.autopilot
+  const [type] = guestSelector(context.service)
+  // The catalog records only our own backups, so the foreign ones are remembered here, for as long as the identity stays the same.
+  const key = `foreign volumes ${context.name}`
+  const identity = identityOf(type, reference)
+  const stored = state.rootId(key) ?? identity
+  const [storedIdentity, ...storedVolumes] = stored.split('\n')
+  const remembered = storedIdentity === identity ? storedVolumes : []
+  const foreign = new Set(volumes.map(({volume}) => volume).filter((id) => remembered.includes(id)))
+  const own = new Set<string>()
+  for (const volume of volumes.filter(({volume: id}) => !foreign.has(id)).slice(0, MAX_CONFIG_READS)) {
+    const saved = await savedConfig(context, volume)
+    // Every further request would wait for its timeout, too.
+    if (saved.isErr() && leavesOpen(saved.error)) break
+    if (saved.isErr()) continue
+    if (isSameGuest(type, reference, saved.value)) own.add(volume.volume)
+    else foreign.add(volume.volume)
+  }
+
+  const updated = [identity, ...foreign].join('\n')
+  if (updated !== stored) state.setRootId(key, updated)
+  return {own, foreign}
+}
+
+function savedConfig({pve}: StorageContext, {node, volume}: MarkedVolume): Async<Config> {
+  return pve
+    .repository(BackupRepository)
+    .config(node, volume)
+    .map((text) => parseSavedConfig(text).values)
+}

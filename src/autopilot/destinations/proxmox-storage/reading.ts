@@ -1,0 +1,250 @@
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
+import {dictionary} from '../../../domain/dictionary.js'
+import {fail, failAsync, failure} from '../../../domain/failure.js'
+import {BackupChangeService} from '../../../services/backup/change.js'
+import {
+  unreadable,
+  type ArchiveFile,
+  type Async,
+  type Payload,
+  type PayloadForm,
+  type ReadFailure,
+  type Sink,
+  type Stream,
+} from '../../catalog/payload.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../catalog/records.js'
+import {reachableGuest} from '../../hypervisors/proxmox/capture.js'
+import {
+  checksumOfVolume,
+  nameOf,
+  parseChecksum,
+  runOnNode,
+  streamVolume,
+  type Filter,
+} from '../../hypervisors/proxmox/volume-files.js'
+import type {Chunks} from '../../programs/streams.js'
+import type {Compression} from '../../settings/settings.js'
+import {filesInTar} from '../../sources/unpack.js'
+import {
+  failedVerification,
+  findVolume,
+  isOnBackupServer,
+  StorageCache,
+  storageOf,
+  type StorageContext,
+} from './volumes.js'
+
+interface Compressor {
+  readonly program: 'gzip' | 'lzop' | 'zstd'
+  readonly compression?: Compression
+}
+
+/** By file extension. No destination can store lzo, so such an archive is only available decompressed. */
+const COMPRESSED = dictionary<Compressor>({
+  gz: {program: 'gzip', compression: 'gzip'},
+  lzo: {program: 'lzop'},
+  zst: {program: 'zstd', compression: 'zstd'},
+})
+/** The notes become a restic tag, which has to fit into a command line. */
+const MAX_NOTES_LENGTH = 16_384
+
+/** A stored backup that is being read. */
+interface Reading {
+  readonly context: StorageContext
+  readonly receipt: Receipt
+  readonly onDamage: (damage: Damage) => void
+}
+
+/** Lists a backup again. The API cannot read archives, so only a `full` check of a receipt with a checksum reads the data. */
+export function verifyBackup(context: StorageContext, receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
+  return safeTry(async function* () {
+    const volume = yield* findVolume(context, receipt.id)
+    if (volume === undefined) return ok<ReadResult>({kind: 'damaged', ...missing(receipt)})
+    const damage = listedDamage(volume, receipt)
+    if (damage !== undefined) return ok<ReadResult>({kind: 'damaged', ...damage})
+    const {checksum, sizeBytes} = receipt
+    if (checksum === undefined || depth === 'routine') return ok<ReadResult>({kind: 'read', sizeBytes})
+    const actual = yield* checksumOfVolume(context.autopilot, volume)
+    return ok<ReadResult>(
+      actual === checksum ? {kind: 'read', sizeBytes, checksum} : {kind: 'damaged', ...wrongChecksum(receipt)},
+    )
+  })
+}
+
+/** Opens a backup. The forms `stream` and `archive` need SSH, and a backup server offers neither. */
+export function openBackup(context: StorageContext, receipt: Receipt, onDamage: Reading['onDamage']): Async<Payload> {
+  const reading = {context, receipt, onDamage}
+  return intactVolume(reading).map((volume) => ({
+    native: {
+      hypervisor: 'proxmox',
+      ref: receipt.id,
+      ...(receipt.checksum !== undefined && {verify: () => verifyChecksum(reading, volume)}),
+    },
+    ...(!isOnBackupServer(receipt.id) && defined({stream: streamOf(reading), archive: archiveOf(reading)})),
+    describeOriginal: () =>
+      context.pve
+        .service(BackupChangeService)
+        .show(volume)
+        // Listings contain the first line of the notes, which is better than no copy.
+        .orElse(() => okAsync(volume))
+        .map(({notes}) => ({volume: nameOf(receipt.id), ...defined({notes: notes?.slice(0, MAX_NOTES_LENGTH)})})),
+  }))
+}
+
+/** A backup server stores chunks instead of archives, so its guests can only be backed up again to another storage. */
+export function checkCopyable(
+  context: StorageContext,
+  accepted: readonly PayloadForm[],
+  receipt?: Receipt,
+): Async<void> {
+  const {autopilot, pve, service} = context
+  const refuse = (subject: string) =>
+    fail('not-supported', `${subject} is on a Proxmox Backup Server, which keeps no archives`, {
+      hint: 'Set storage for this destination in backup.copies, e.g. another backup server; the guest is then backed up there, too',
+    })
+  return safeTry(async function* () {
+    if (accepted.includes('native')) return ok()
+    if (receipt !== undefined) return isOnBackupServer(receipt.id) ? refuse(receipt.id) : ok()
+    const storage = yield* storageOf(context, await reachableGuest(pve, service).unwrapOr(undefined))
+    const definition = await autopilot.part(StorageCache).definition(pve, storage)
+    return definition?.type === 'pbs' ? refuse(`storage ${storage}`) : ok()
+  })
+}
+
+/** Lists the files in the archive of a container, which means reading all of it. */
+export function listFiles(context: StorageContext, receipt: Receipt): Async<readonly FileEntry[]> {
+  if (isOnBackupServer(receipt.id)) {
+    return failAsync('not-supported', `${receipt.id} is on a Proxmox Backup Server, which keeps no archives`, {
+      hint: `To browse it: homelab proxmox backup files ${receipt.id}`,
+    })
+  }
+
+  const stream = streamOf({context, receipt, onDamage() {}})
+  if (stream.format !== 'tar') return failAsync('not-supported', `${receipt.id} contains disk images, not files`)
+  return filesInTar((sink) => stream.read(sink))
+}
+
+function formatOf({id}: Receipt): string {
+  return parseBackupVolume(id)?.type === 'lxc' ? 'tar' : 'vma'
+}
+
+function compressionOf({id}: Receipt): Compressor | undefined {
+  return COMPRESSED[id.slice(id.lastIndexOf('.') + 1)]
+}
+
+function streamOf(reading: Reading): Stream {
+  const program = compressionOf(reading.receipt)?.program
+  const filter: Filter = program === undefined ? {kind: 'from', start: 0} : {kind: 'decompress', program}
+  return {
+    format: formatOf(reading.receipt),
+    isOpaque: true,
+    read: (sink) => readChecked(reading, filter, sink).map(() => []),
+  }
+}
+
+function archiveOf(reading: Reading): ArchiveFile | undefined {
+  const {receipt} = reading
+  const compressed = compressionOf(receipt)
+  const compression = compressed === undefined ? 'none' : compressed.compression
+  if (compression === undefined) return undefined
+  return {
+    format: formatOf(receipt),
+    compression,
+    storedBytes: receipt.sizeBytes,
+    read: (start, sink) => readChecked(reading, {kind: 'from', start}, sink),
+    prefixChecksum(bytes) {
+      let output = ''
+      return readChecked(reading, {kind: 'prefix-checksum', bytes}, async (chunks) => {
+        for await (const chunk of chunks) output = (output + Buffer.from(chunk).toString()).slice(0, 1024)
+      }).andThen(() => parseChecksum(output))
+    },
+  }
+}
+
+/** Streams a backup, and compares its size and checksum with the receipt. */
+function readChecked(reading: Reading, filter: Filter, sink: Sink): Async<void> {
+  const {context, receipt} = reading
+  const withChecksum = receipt.checksum !== undefined
+  let receivedBytes = 0
+  let isComplete = false
+  async function* counted(chunks: Chunks): Chunks {
+    for await (const chunk of chunks) {
+      receivedBytes += chunk.length
+      yield chunk
+    }
+
+    isComplete = true
+  }
+
+  return safeTry(async function* () {
+    const volume = yield* intactVolume(reading)
+    const read = await streamVolume(context.autopilot, volume, {filter, withChecksum}, (chunks) =>
+      sink(counted(chunks)),
+    )
+    if (read.isErr()) {
+      // A changed file usually makes the decompression fail before its checksum is known.
+      const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
+      const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
+      const isChanged = actual !== undefined && actual !== receipt.checksum
+      return err(isChanged ? reportDamage(reading, wrongChecksum(receipt)) : read.error)
+    }
+
+    if (read.value !== receipt.checksum) return err(reportDamage(reading, wrongChecksum(receipt)))
+    // The file may have been replaced since it was listed.
+    const isMeasured = filter.kind === 'from' && isComplete && volume.sizeBytes !== undefined
+    if (isMeasured && filter.start + receivedBytes !== receipt.sizeBytes)
+      return err(reportDamage(reading, wrongSize(receipt, filter.start + receivedBytes)))
+    return ok()
+  })
+}
+
+/** Restores do not require SSH access, so its absence is only a warning. Any other failure to read the file is an error. */
+function verifyChecksum(reading: Reading, volume: Backup): Async<readonly string[]> {
+  const {context, receipt} = reading
+  const {autopilot} = context
+  return safeTry(async function* () {
+    const connected = await runOnNode(autopilot, volume.node, 'true', [])
+    if (connected.isErr()) {
+      if (autopilot.signal.aborted) return err(connected.error)
+      return ok([`cannot verify the checksum of ${receipt.id}: ${connected.error.message}`])
+    }
+
+    const actual = yield* checksumOfVolume(autopilot, volume).mapErr(unreadable)
+    return actual === receipt.checksum ? ok([]) : err(reportDamage(reading, wrongChecksum(receipt)))
+  })
+}
+
+/** Finds the volume, and fails with `check-failed` if its listing contradicts the receipt. */
+function intactVolume(reading: Reading): Async<Backup> {
+  const {context, receipt} = reading
+  return safeTry(async function* () {
+    const volume = yield* findVolume(context, receipt.id).mapErr(unreadable)
+    if (volume === undefined) return err(reportDamage(reading, missing(receipt)))
+    const damage = listedDamage(volume, receipt)
+    return damage === undefined ? ok(volume) : err(reportDamage(reading, damage))
+  })
+}
+
+function listedDamage(volume: Backup, receipt: Receipt): Damage | undefined {
+  const {sizeBytes = receipt.sizeBytes} = volume
+  return sizeBytes === receipt.sizeBytes ? failedVerification(volume) : wrongSize(receipt, sizeBytes)
+}
+
+function reportDamage({onDamage}: Reading, damage: Damage): ReadFailure {
+  onDamage(damage)
+  return unreadable(failure('check-failed', damage.message))
+}
+
+function missing({id}: Receipt): Damage {
+  return {message: `backup ${id} does not exist any more`}
+}
+
+function wrongSize({id, sizeBytes}: Receipt, actualBytes: number): Damage {
+  return {message: `backup ${id} has ${actualBytes} bytes instead of ${sizeBytes}`}
+}
+
+function wrongChecksum({id}: Receipt): Damage {
+  return {message: `backup ${id} does not match the checksum that was recorded when it was made`}
+}

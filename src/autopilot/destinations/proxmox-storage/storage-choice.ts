@@ -1,0 +1,67 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {StorageRepository} from '../../../repositories/storage/storages.js'
+import type {Async} from '../../catalog/payload.js'
+import type {BackupSettings} from '../../settings/settings.js'
+
+/**
+ * Returns the storage for the backups of a guest, or fails with `config-invalid`. The settings are tried in this order: the
+ * backup server, the path, the storage name, and the folder for file backups (`root`).
+ */
+export function backupStorage(
+  pve: Pve,
+  settings: BackupSettings,
+  guest: Pick<Guest, 'node'> | undefined,
+): Async<string> {
+  const node = guest?.node ?? ''
+  const {nodePaths, root, server, storage} = settings
+  const path = nodePaths[node] ?? settings.path
+  return safeTry(async function* () {
+    if (server === undefined && path === undefined && storage !== undefined) return ok(storage)
+    const definitions = yield* pve.repository(StorageRepository).list()
+    const usable = definitions.filter(
+      ({content, enabled, nodes}) =>
+        content.includes('backup') && enabled && (guest === undefined || (nodes?.includes(node) ?? true)),
+    )
+    if (server !== undefined) {
+      const found = usable.find(
+        ({options, type}) =>
+          type === 'pbs' && options['server'] === server.server && options['datastore'] === server.datastore,
+      )
+      return found === undefined ? err(noServer(server)) : ok(found.storage)
+    }
+
+    const found = storageAt(usable, path) ?? storage ?? storageAt(usable, root)
+    return found === undefined ? err(noStorage(node, usable)) : ok(found)
+  })
+}
+
+/** Returns the storage for the backups of all guests, if the settings name one. */
+export function namedStorage({nodePaths, path, server, storage}: BackupSettings): string | undefined {
+  return server === undefined && path === undefined && Object.keys(nodePaths).length === 0 ? storage : undefined
+}
+
+function storageAt(definitions: readonly StorageDefinition[], path: string | undefined): string | undefined {
+  if (path === undefined) return undefined
+  return definitions.find(({options}) => withoutTrailingSlash(options['path']) === withoutTrailingSlash(path))?.storage
+}
+
+function withoutTrailingSlash(path: number | string | undefined): string {
+  return String(path ?? '').replace(/(.)\/+$/, '$1')
+}
+
+function noServer({datastore, server}: {readonly server: string; readonly datastore: string}): Failure {
+  return failure('config-invalid', `the cluster has no storage for datastore ${datastore} on ${server}`, {
+    hint: `Add it: homelab proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`,
+  })
+}
+
+function noStorage(node: string, usable: readonly StorageDefinition[]): Failure {
+  const names = usable.map(({storage}) => storage).join(', ')
+  return failure('config-invalid', `no storage chosen for backups of guests on ${node}`, {
+    hint: names === '' ? 'Add a storage with content backup' : `Set backup.storage to one of: ${names}`,
+  })
+}

@@ -1,0 +1,155 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {markOf} from '../../../domain/backup/autopilot-mark.js'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failAsync} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {BackupRunService} from '../../../services/backup/run.js'
+import type {BackupRequest} from '../../../services/backup/send.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {TaskService} from '../../../services/task/tasks.js'
+import type {Upload, UploadOptions} from '../../catalog/destination.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Label, Receipt} from '../../catalog/records.js'
+import {checkNotReplaced, reachableGuest} from '../../hypervisors/proxmox/capture.js'
+import {taskOptions} from '../../hypervisors/proxmox/tasks.js'
+import {checksumOfVolume} from '../../hypervisors/proxmox/volume-files.js'
+import {copyTargets} from '../../settings/target.js'
+import {
+  deleteVolume,
+  isOnBackupServer,
+  isProxmoxStorage,
+  listedOf,
+  markedVolumes,
+  mayKeepAll,
+  StorageCache,
+  storageOf,
+  type MarkedVolume,
+  type StorageContext,
+} from './volumes.js'
+
+/** vzdump is started again if the attempt only joined someone else's running backup of the guest. */
+const MAX_ATTEMPTS = 3
+const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
+
+interface Dump {
+  readonly guest: Guest
+  readonly storage: string
+  readonly run: string
+  /** A damaged volume of the same run that could not be deleted. */
+  readonly ignored: string | undefined
+  readonly waitOptions: WaitOptions
+}
+
+/** Backs a guest up with vzdump. A copy is a second vzdump with the mark of the original's run. */
+export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, replaces}: UploadOptions): Upload {
+  let stored: {readonly volume: MarkedVolume; readonly checksum: string | undefined} | undefined
+  return {
+    write: ({native}) =>
+      safeTry(async function* () {
+        if (native?.hypervisor !== 'proxmox')
+          return fail('not-supported', 'a Proxmox storage accepts only the guests of its cluster')
+        const guest = yield* reachableGuest(context.pve, context.service)
+        const storage = yield* storageOf(context, guest)
+        if (native.ref !== undefined) yield* checkOriginal(context, guest, native.ref)
+        const ignored = yield* removeDamaged(context, replaces)
+        const waitOptions = taskOptions(context.autopilot, onTask)
+        const {volume, warnings} = yield* dumpOnce(context, {guest, storage, run, ignored, waitOptions})
+        context.autopilot.part(StorageCache).forgetBackups()
+        stored = {volume, checksum: await checksumForCopies(context, volume)}
+        return ok({sizeBytes: volume.sizeBytes ?? 0, warnings})
+      }),
+
+    commit(summary) {
+      if (stored === undefined) return failAsync('unexpected', 'no backup was written')
+      const {checksum, volume} = stored
+      return ResultAsync.fromSafePromise(listedOf(context, volume)).map((listed) => ({
+        ...listed,
+        isAuthentic: true,
+        receipt: {...listed.receipt, ...summary, ...defined({checksum})},
+      }))
+    },
+
+    close: async () => {},
+  }
+}
+
+/** A copy is made from the running guest, which must therefore still be the guest in the original backup. */
+function checkOriginal({pve, service}: StorageContext, guest: Guest, original: string): Async<void> {
+  if (parseBackupVolume(original)?.vmid === guest.vmid) return checkNotReplaced(pve, service, guest, original)
+  return failAsync('conflict', `cannot copy ${original}: it is not a backup of ${guestLabel(guest)}`, {
+    hint: `Make a new backup first: homelab autopilot backup run ${service.name}`,
+  })
+}
+
+/** Deletes the volume that the new one replaces. Returns its ID if it stays because it is protected. */
+function removeDamaged(context: StorageContext, damaged: Receipt | undefined): Async<string | undefined> {
+  if (damaged === undefined) return okAsync(undefined)
+  return deleteVolume(context, damaged.id)
+    .map((): string | undefined => undefined)
+    .orElse((failed) => (failed.kind === 'protected' ? ok(damaged.id) : err(failed)))
+}
+
+/** Runs vzdump unless the storage already has the backup of this run, as it may after an interruption. */
+function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVolume; warnings: readonly string[]}> {
+  const {guest, ignored, run, storage, waitOptions} = dump
+  const {pve} = context
+  return safeTry(async function* () {
+    const request = await requestOf(context, dump)
+    let warnings: readonly string[] = []
+    for (let attempts = 0; ; attempts++) {
+      const laterWarnings = yield* waitForRunningBackups(context, dump)
+      const {backups} = yield* pve.service(BackupInventoryService).list({storages: [storage]}, [guest])
+      const volume = markedVolumes(context, backups).find((marked) => marked.run === run && marked.volume !== ignored)
+      if (volume !== undefined) return ok({volume, warnings: attempts === 0 ? laterWarnings : warnings})
+      if (attempts === MAX_ATTEMPTS) {
+        return fail('task-failed', `storage ${storage} has no new backup of ${guestLabel(guest)}`, {
+          hint: `For the tasks: homelab proxmox task list --guest ${guest.vmid}`,
+          details: {vmid: guest.vmid, storage},
+        })
+      }
+
+      const made = yield* await pve.service(BackupRunService).run(guest, request, waitOptions)
+      warnings = 'task' in made ? [...(made.task.warnings ?? []), ...(made.warnings ?? [])] : []
+    }
+  })
+}
+
+async function requestOf({destination, pve, service}: StorageContext, {run, storage}: Dump): Promise<BackupRequest> {
+  const notes = `{{guestname}} ${markOf(run, service.name)}`
+  return {
+    storage,
+    mode: 'snapshot',
+    compress: COMPRESSION[destination.backup.compression],
+    'notes-template': destination.isPrimary ? notes : `${notes} copy on ${storage}`,
+    // The autopilot prunes after it has checked the new backup, so the server must not do that first.
+    ...((await mayKeepAll(pve, storage)) && {remove: false}),
+  }
+}
+
+/** Waits because a running backup may belong to this run. Returns the warnings of these tasks. */
+function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump): Async<string[]> {
+  return safeTry(async function* () {
+    const tasks = yield* pve.repository(TaskRepository).list(guest.node, {type: 'vzdump', vmid: guest.vmid})
+    const warnings: string[] = []
+    for (const {upid} of tasks.filter(({state}) => state === 'running')) {
+      const report = yield* pve.service(TaskService).wait(upid, `running backup of ${guestLabel(guest)}`, waitOptions)
+      warnings.push(...(report.warnings ?? []))
+    }
+
+    return ok(warnings)
+  })
+}
+
+/**
+ * Hashes a new archive that will be copied to a folder or repository. That copy gets our signature, so it must not be made from
+ * a file that someone has swapped in the meantime. Returns undefined without SSH access, which backups do not require.
+ */
+async function checksumForCopies(context: StorageContext, volume: MarkedVolume): Promise<string | undefined> {
+  const {autopilot, destination, service} = context
+  const isCopiedAsFile = copyTargets(autopilot.settings, [service]).some((copy) => !isProxmoxStorage(copy))
+  if (!destination.isPrimary || !isCopiedAsFile || isOnBackupServer(volume.volume)) return undefined
+  return checksumOfVolume(autopilot, volume).unwrapOr(undefined)
+}

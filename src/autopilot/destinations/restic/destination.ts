@@ -1,0 +1,174 @@
+import path from 'node:path'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failAsync} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Destination, Listed, Listing, ListOptions} from '../../catalog/destination.js'
+import {unreadable, type Async} from '../../catalog/payload.js'
+import type {Damage, FileEntry, ReadResult, Receipt} from '../../catalog/records.js'
+import {hostLocation, repositoryAddress, repositoryHost, withoutLogin} from '../../settings/location.js'
+import type {Target} from '../../settings/target.js'
+import {shareOf} from '../../state/backup-folder.js'
+import type {DestinationKind} from '../kind.js'
+import {signingKeyOf} from '../signing.js'
+import {FileListCache} from './file-list.js'
+import {deleted} from './integrity.js'
+import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
+import {listFiles, payloadOf, type Reading} from './read.js'
+import {contentsOf, FILES, identityOf, isBackupOf, receiptOf, trustOf, type SnapshotRecord} from './snapshots.js'
+import {beginUpload} from './upload.js'
+
+/**
+ * A restic repository, which stores equal data only once. restic reads local files itself. Everything else is stored as one
+ * archive per snapshot.
+ */
+export const resticRepository: DestinationKind = {
+  matches: ({destination}) => repositoryAddress(destination.backup) !== undefined,
+  addressOf: ({destination}) => repositoryAddress(destination.backup),
+  open(target, autopilot) {
+    const address = repositoryAddress(target.destination.backup)
+    if (address === undefined) return failAsync('config-invalid', `${target.destination.name} has no restic repository`)
+    return okAsync(resticDestination(target, autopilot, address))
+  },
+}
+
+/** A replica that was looked up by its receipt. */
+type Lookup = {readonly opened: OpenRepository; readonly record: SnapshotRecord} | {readonly damage: Damage}
+
+function resticDestination(target: Target, autopilot: Autopilot, address: string): Destination {
+  const {destination} = target
+  const service = target.service.name
+  const find = (): Async<OpenRepository | undefined> =>
+    locate(autopilot, destination, address, false).andThen((site) => findRepository(autopilot, site))
+
+  function describe(): Async<string> {
+    return find()
+      .andThen(() => new ResultAsync(autopilot.programs.run({command: 'restic', args: ['version']})))
+      .map(() => withoutLogin(address))
+  }
+
+  function list({known}: ListOptions): Async<Listing> {
+    return safeTry(async function* () {
+      const site = yield* locate(autopilot, destination, address, false)
+      const opened = yield* findRepository(autopilot, site)
+      const marker = site.local?.marker
+      const where = {
+        address: withoutLogin(address),
+        ...defined({medium: marker?.medium ?? opened?.id, device: marker?.device}),
+      }
+      if (opened === undefined) return (marker?.check() ?? ok()).map(() => ({...where, replicas: []}))
+
+      yield* opened.integrity.scanForListing()
+      const snapshots = (yield* opened.repository.snapshots()).filter((snapshot) => isBackupOf(snapshot, service))
+      const key = signingKeyOf(autopilot)
+      const damageOf = opened.integrity.damageOf()
+      const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
+        const trust = trustOf(snapshot, key)
+        return {
+          receipt: receiptOf(snapshot, service),
+          isAuthentic: trust === 'signed',
+          objectId: snapshot.id,
+          ...defined({damage: trust === 'changed' ? tampered(snapshot.id) : damageOf(snapshot.id)}),
+        }
+      })
+      return ok({...where, replicas})
+    })
+  }
+
+  /** @param listing `recent` saves a process, but may not notice that the snapshot was deleted */
+  function lookUp({id}: Receipt, listing: 'fresh' | 'recent'): Async<Lookup> {
+    return safeTry(async function* () {
+      const opened = yield* find()
+      if (opened === undefined) return ok({damage: deleted(id)})
+      const {repository} = opened
+      const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
+      const record = snapshots.find((snapshot) => snapshot.id === id && isBackupOf(snapshot, service))
+      if (record === undefined) return ok({damage: deleted(id)})
+      return ok(trustOf(record, signingKeyOf(autopilot)) === 'changed' ? {damage: tampered(id)} : {opened, record})
+    })
+  }
+
+  function startReading(receipt: Receipt, listing: 'fresh' | 'recent', onDamage: Reading['onDamage']): Async<Reading> {
+    const reading = lookUp(receipt, listing).andThen((found) => {
+      if ('record' in found) return ok({...found.opened, record: found.record, service, onDamage})
+      onDamage(found.damage)
+      return fail('check-failed', found.damage.message)
+    })
+    return reading.mapErr(unreadable)
+  }
+
+  function files(receipt: Receipt): Async<readonly FileEntry[]> {
+    return safeTry(async function* () {
+      const reading = yield* startReading(receipt, 'recent', () => {})
+      const {format, isOpaque} = contentsOf(reading.record, service)
+      if (isOpaque || (format !== FILES && format !== 'tar'))
+        return fail('not-supported', `backup ${receipt.id} is an image, which has no file list`)
+      const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id)
+      return cached === undefined ? listFiles(reading) : ok(cached)
+    })
+  }
+
+  function verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
+    return safeTry(async function* () {
+      const found = yield* lookUp(receipt, depth === 'full' ? 'fresh' : 'recent')
+      if ('damage' in found) return ok<ReadResult>({kind: 'damaged', ...found.damage})
+      const {id} = found.record
+      const damage = yield* found.opened.integrity.verify(id, depth)
+      if (damage !== undefined) return ok<ReadResult>({kind: 'damaged', ...damage})
+      return ok<ReadResult>({kind: 'read', sizeBytes: receiptOf(found.record, service).sizeBytes, checksum: id})
+    })
+  }
+
+  function remove(receipts: readonly Receipt[]): Async<void> {
+    return safeTry(async function* () {
+      const opened = yield* find()
+      if (opened === undefined || receipts.length === 0) return ok()
+      const ids = receipts.map(({id}) => id)
+      const snapshots = yield* opened.repository.recentSnapshots(ids)
+      const existing = ids.filter((id) =>
+        snapshots.some((snapshot) => snapshot.id === id && isBackupOf(snapshot, service)),
+      )
+      yield* opened.repository.forget(existing, {prune: true})
+      return opened.integrity.scanAfterPrune()
+    })
+  }
+
+  return {
+    accepts: ['tree', 'snapshot', 'stream'],
+    distance: distanceOf(address),
+    describe,
+    list,
+    begin: (label, options) =>
+      locate(autopilot, destination, address, true)
+        .andThen((site) => ensureRepository(autopilot, site))
+        .andThen((opened) => beginUpload(opened, target, autopilot, label, options)),
+    get: (receipt, onDamage) =>
+      startReading(receipt, 'fresh', onDamage).map((reading) => payloadOf(reading, autopilot.programs)),
+    files,
+    verify,
+    delete: remove,
+    adopt: () => adoptRepository(autopilot, destination, address),
+  }
+}
+
+function tampered(id: string): Damage {
+  return {message: `the description of ${id} has changed since it was written`}
+}
+
+/** Anyone with the password can clone a signed snapshot under new IDs. Retention would count each clone as a backup. */
+function withoutDuplicates(snapshots: readonly SnapshotRecord[], known: readonly Receipt[]): SnapshotRecord[] {
+  const knownIds = new Set(known.map(({id}) => id))
+  const unique = new Map<string, SnapshotRecord>()
+  for (const snapshot of snapshots) {
+    const identity = identityOf(snapshot)
+    if (!unique.has(identity) || knownIds.has(snapshot.id)) unique.set(identity, snapshot)
+  }
+
+  return [...unique.values()]
+}
+
+function distanceOf(address: string): number {
+  if (path.isAbsolute(address)) return shareOf(address) === undefined ? 0 : 1
+  const host = repositoryHost(address)
+  return host === undefined || hostLocation(host).isElsewhere ? 2 : 1
+}

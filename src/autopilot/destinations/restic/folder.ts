@@ -1,0 +1,162 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {Result, ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {sha256Of} from '../../programs/streams.js'
+import type {BackupSettings} from '../../settings/settings.js'
+import {freeBytes} from '../../state/backup-folder.js'
+import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
+
+/** restic ignores this folder. It receives damaged files, and the list of snapshots that have lost data. */
+const DAMAGED = 'damaged'
+const DAMAGED_SNAPSHOTS = 'backups.json'
+const MAX_LIST_BYTES = 2 ** 24
+
+/** A pack, index or snapshot file. Its name is its SHA-256. */
+export interface StoredFile {
+  readonly id: string
+  readonly kind: 'data' | 'index' | 'snapshots'
+}
+
+export interface ScannedFile extends StoredFile {
+  /** The ctime in ms, by the clock of the file's disk. Programs cannot set it. */
+  readonly changedAt: number
+  readonly sizeBytes: number
+}
+
+/** Direct access to a repository on this machine. Filesystem errors fail with `task-failed`. */
+export class RepositoryFolder {
+  /** @param root the folder with the marker */
+  private constructor(
+    readonly root: string,
+    private readonly subfolders: readonly string[],
+  ) {}
+
+  /** Returns undefined for a remote repository. */
+  static of({repository, root}: BackupSettings): RepositoryFolder | undefined {
+    if (repository !== undefined) return path.isAbsolute(repository) ? new RepositoryFolder(repository, []) : undefined
+    return root === undefined ? undefined : new RepositoryFolder(root, ['restic'])
+  }
+
+  get path(): string {
+    return path.join(this.root, ...this.subfolders)
+  }
+
+  /** Opens the repository's folder or a subfolder. Throws filesystem errors, and returns undefined if it does not exist. */
+  within<T>(subfolders: readonly string[], use: (folder: SharedFolder) => T): T | undefined {
+    return SharedFolder.open(this.root, ...this.subfolders, ...subfolders)?.closeAfter(use)
+  }
+
+  /** Like `within`, but creates the folder. */
+  creating<T>(subfolders: readonly string[], use: (folder: SharedFolder) => T): T {
+    return SharedFolder.create(this.root, ...this.subfolders, ...subfolders).closeAfter(use)
+  }
+
+  hasRepository(): Result<boolean, Failure> {
+    return this.#attempt('read', () => this.within([], (folder) => folder.stat('config')) !== undefined)
+  }
+
+  /** False if the disk is full or read-only. Linux remounts a disk read-only after errors, when its backups are needed most. */
+  isWritable(): boolean {
+    try {
+      fs.accessSync(this.path, fs.constants.W_OK)
+      return freeBytes(this.path) !== 0
+    } catch {
+      return false
+    }
+  }
+
+  scan(): Result<ScannedFile[], Failure> {
+    return this.#attempt('read', () => {
+      const prefixes = this.within(['data'], (data) => data.names().filter((name) => /^[\da-f]{2}$/.test(name))) ?? []
+      return [
+        ...prefixes.flatMap((prefix) => this.#filesIn('data', prefix)),
+        ...this.#filesIn('index'),
+        ...this.#filesIn('snapshots'),
+      ]
+    })
+  }
+
+  /** Reads files from the medium, and returns the damaged ones. Files that another process has pruned are skipped. */
+  findDamaged(files: readonly StoredFile[]): Async<StoredFile[]> {
+    const findAll = async (): Promise<StoredFile[]> => {
+      const damaged: StoredFile[] = []
+      for (const file of files) if (await this.#isDamaged(file)) damaged.push(file)
+      return damaged
+    }
+
+    return ResultAsync.fromPromise(findAll(), (error) => this.#failure('read', error))
+  }
+
+  /** Makes restic read these files from the medium. Errors are left for restic to report. */
+  async dropCache(files: readonly StoredFile[]): Promise<void> {
+    for (const file of files) await this.#withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
+  }
+
+  /** Moves files out of restic's reach. Later backups would otherwise reuse their damaged data. */
+  setAside(files: readonly StoredFile[]): Result<void, Failure> {
+    return this.#attempt('repair', () =>
+      this.creating([DAMAGED], (damaged) => {
+        for (const file of files)
+          this.within(foldersOf(file), (folder) => folder.stat(file.id) && folder.rename(file.id, file.id, damaged))
+      }),
+    )
+  }
+
+  /** Returns the IDs of the snapshots that have lost data. */
+  damagedSnapshots(): Set<string> {
+    try {
+      const text = this.within([DAMAGED], (folder) => folder.readText(DAMAGED_SNAPSHOTS, MAX_LIST_BYTES))
+      return new Set(z.parse(z.array(z.string()), JSON.parse(text ?? '[]')))
+    } catch {
+      return new Set()
+    }
+  }
+
+  setDamagedSnapshots(ids: Iterable<string>): Result<void, Failure> {
+    return this.#attempt('repair', () =>
+      this.creating([DAMAGED], (folder) => folder.replaceText(DAMAGED_SNAPSHOTS, JSON.stringify([...new Set(ids)]))),
+    )
+  }
+
+  #filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {
+    const files = this.within(prefix === undefined ? [kind] : [kind, prefix], (folder) =>
+      folder.names().flatMap((id) => {
+        const stats = /^[\da-f]{64}$/.test(id) && id.startsWith(prefix ?? '') ? folder.stat(id) : undefined
+        return stats === undefined ? [] : {id, kind, changedAt: stats.ctimeMs, sizeBytes: stats.size}
+      }),
+    )
+    return files ?? []
+  }
+
+  async #isDamaged(file: StoredFile): Promise<boolean> {
+    try {
+      const checksum = await this.#withFile(file, (folder) => sha256Of(folder.read(file.id, {fromMedium: true})))
+      return checksum !== undefined && checksum !== file.id
+    } catch (error) {
+      // A bad sector is damage too. If the entire disk is gone, the marker check that follows fails.
+      if (codeOf(error) === 'EIO' || error instanceof UnexpectedEntry) return true
+      if (codeOf(error) === 'ENOENT') return false
+      throw error
+    }
+  }
+
+  async #withFile<T>(file: StoredFile, use: (folder: SharedFolder) => Promise<T>): Promise<T | undefined> {
+    const folder = SharedFolder.open(this.root, ...this.subfolders, ...foldersOf(file))
+    return folder && use(folder).finally(() => folder.close())
+  }
+
+  #attempt<T>(action: string, work: () => T): Result<T, Failure> {
+    return Result.fromThrowable(work, (error) => this.#failure(action, error))()
+  }
+
+  #failure(action: string, error: unknown): Failure {
+    return failure('task-failed', `cannot ${action} ${this.path}: ${(error as Error).message}`)
+  }
+}
+
+function foldersOf({id, kind}: StoredFile): string[] {
+  return kind === 'data' ? [kind, id.slice(0, 2)] : [kind]
+}

@@ -1,0 +1,104 @@
+import {randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import {repositoryAddress, withoutLogin} from '../../settings/location.js'
+import type {DestinationSettings} from '../../settings/settings.js'
+import {openMarkedFolder} from '../marker.js'
+import {codeOf, SharedFolder} from '../shared-folder.js'
+import {RepositoryFolder} from './folder.js'
+
+const MAX_PASSWORD_BYTES = 4096
+const PASSWORD_INSIDE = 'homelab.password'
+
+/** The environment variables that open a repository. The address is one of them, because any user can read arguments. */
+export type Login = Readonly<Record<string, string>>
+
+/**
+ * Returns the login of a destination's repository. A local repository without a configured password gets a generated one, which is
+ * stored next to it. Anyone who has the disk can then read the backups, as with plain archives.
+ *
+ * Fails with `config-invalid` if the destination has no repository or the password is missing.
+ */
+export function repositoryLogin(autopilot: Autopilot, destination: DestinationSettings): Async<Login> {
+  return safeTry(async function* () {
+    const {backup} = destination
+    const address = repositoryAddress(backup)
+    if (address === undefined) return fail('config-invalid', `${destination.name} has no restic repository`)
+    // A destination with its own variables must not receive the secrets of other storages.
+    const variables = yield* backup.variables?.() ?? ok(autopilot.installation.storageVariables)
+    const login = (password: string): Login => ({...variables, RESTIC_PASSWORD: password, RESTIC_REPOSITORY: address})
+    if (backup.repositoryPassword !== undefined) return ok(login((yield* await backup.repositoryPassword()).reveal()))
+
+    const folder = RepositoryFolder.of(backup)
+    if (folder === undefined) {
+      return fail('config-invalid', `missing password for the repository ${withoutLogin(address)}`, {
+        hint: 'Add backup.repository_password_file or backup.repository_password_command',
+      })
+    }
+
+    yield* openMarkedFolder(folder.root, destination, autopilot, {create: true})
+    return generatedPassword(folder, address, yield* folder.hasRepository()).map(login)
+  })
+}
+
+/** Returns the path of the generated password, for messages. */
+export function passwordFile(address: string): string {
+  const inside = path.join(address, PASSWORD_INSIDE)
+  return fs.existsSync(inside) || isMountPoint(address) ? inside : `${address}.password`
+}
+
+function generatedPassword(folder: RepositoryFolder, address: string, hasRepository: boolean): Result<string, Failure> {
+  const parent = path.dirname(`${address}.password`)
+  const nameBeside = path.basename(`${address}.password`)
+  try {
+    const inside = folder.within([], (repository) => readPassword(repository, PASSWORD_INSIDE))
+    if (inside !== undefined) return ok(inside)
+    const beside = SharedFolder.open(parent)?.closeAfter((opened) => readPassword(opened, nameBeside))
+    if (beside !== undefined) {
+      if (isMountPoint(address)) copyInside(folder, beside)
+      return ok(beside)
+    }
+
+    if (hasRepository) {
+      return fail('config-invalid', `the password of ${address} is missing: ${passwordFile(address)}`, {
+        hint: 'Copy it from where the repository was before, or set repository_password_file',
+      })
+    }
+
+    if (isMountPoint(address)) return ok(folder.creating([], (repository) => generate(repository, PASSWORD_INSIDE)))
+    fs.mkdirSync(parent, {recursive: true, mode: 0o700})
+    return ok(SharedFolder.create(parent).closeAfter((created) => generate(created, nameBeside)))
+  } catch (error) {
+    const kind = codeOf(error) === 'ENOSPC' ? 'no-capacity' : 'refused'
+    return fail(kind, `cannot access the password of ${address}: ${(error as Error).message}`)
+  }
+}
+
+function readPassword(folder: SharedFolder, name: string): string | undefined {
+  return folder.stat(name) && folder.readText(name, MAX_PASSWORD_BYTES).trim()
+}
+
+function generate(folder: SharedFolder, name: string): string {
+  const password = randomUUID()
+  folder.createText(name, `${password}\n`)
+  return password
+}
+
+function copyInside(folder: RepositoryFolder, password: string): void {
+  try {
+    folder.within([], (repository) => repository.createText(PASSWORD_INSIDE, `${password}\n`))
+  } catch {
+    // The disk may be full or read-only.
+  }
+}
+
+/** A file next to a mount point is on another disk, so it would not survive together with the repository. */
+function isMountPoint(folder: string): boolean {
+  const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)
+  const own = device(folder)
+  return own !== undefined && own !== device(path.dirname(folder))
+}

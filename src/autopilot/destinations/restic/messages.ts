@@ -1,0 +1,44 @@
+import type * as z from 'zod/mini'
+
+/** The storage answers, but has no repository. A wrong login or a broken connection prints something else. */
+export const NO_REPOSITORY =
+  /repository does not exist|unable to open config.*(?:404|does(?: not|n't) exist|no such file|not ?found)/is
+
+/** The network errors of Go, OpenSSH and rclone. */
+export const NO_CONNECTION =
+  /dial (?:tcp|udp)|connection (?:refused|reset|timed out)|no route to host|network is unreachable|i\/o timeout|could not resolve hostname/i
+
+export const NO_SPACE = /no space left on device|disk quota exceeded/i
+
+/** Another process has locked the repository. */
+export const LOCKED = /`unlock` command/
+
+/** Data is damaged or gone. A dropped connection also causes an unexpected EOF, so that counts only after restic's last retry. */
+export const UNREADABLE =
+  /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file|file is too short)|(?:ReadFull\(<data\/\w+>\)|StreamPack: ReadFull): unexpected EOF/
+
+/** `restic check` found damage. Any other failure means that it could not check the repository. */
+export const FOUND_DAMAGE =
+  /Fatal: (?:repository contains errors|LoadIndex returned errors)|^pack [\da-f]+: (?:does not exist|unexpected file size)/m
+
+/** `restic check` found a pack whose checksum may be right, but which has other data than the index claims. */
+export const FORGED_PACK =
+  /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
+
+/** Parses JSON that restic printed. Returns undefined for any other text. */
+export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefined {
+  try {
+    return schema.safeParse(JSON.parse(text)).data
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the abbreviated IDs of the files and snapshots that a message mentions. */
+export function shortIdsIn(text: string): Set<string> {
+  return new Set(text.match(/\b[\da-f]{8,64}\b/g)?.map((id) => shortId(id)))
+}
+
+export function shortId(id: string): string {
+  return id.slice(0, 8)
+}

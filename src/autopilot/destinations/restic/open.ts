@@ -1,0 +1,126 @@
+import {err, ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {DestinationSettings} from '../../settings/settings.js'
+import {adoptFolder, openMarkedFolder} from '../marker.js'
+import {RepositoryFolder} from './folder.js'
+import {Integrity} from './integrity.js'
+import {repositoryLogin} from './login.js'
+import {CheckMemory, stateKey} from './memory.js'
+import {Queue} from './queue.js'
+import {Repository, type Site} from './repository.js'
+
+/** An existing repository, with the checks that run once per `Autopilot` instance. */
+export interface OpenRepository {
+  readonly repository: Repository
+  readonly integrity: Integrity
+  /** The ID of a remote repository. */
+  readonly id: string | undefined
+}
+
+/** Stands for the ID of a remote repository between `adopt` and the first backup. */
+const ANY_REPOSITORY = ''
+
+class Repositories {
+  readonly opened = new Map<string, OpenRepository>()
+  readonly #queues = new Map<string, Queue>()
+
+  /** Services run in parallel, and only one of them may create the repository. */
+  queueOf(address: string): Queue {
+    const queue = this.#queues.get(address) ?? new Queue()
+    this.#queues.set(address, queue)
+    return queue
+  }
+}
+
+/** Checks the marker of a local repository. Fails in a way that `isAway` recognizes if its disk is missing. */
+export function locate(
+  autopilot: Autopilot,
+  destination: DestinationSettings,
+  address: string,
+  create: boolean,
+): Async<Site> {
+  return safeTry(async function* () {
+    const folder = RepositoryFolder.of(destination.backup)
+    if (folder === undefined) return ok({destination, address})
+    const marker = yield* openMarkedFolder(folder.root, destination, autopilot, {create})
+    return ok({destination, address, local: {folder, marker}})
+  })
+}
+
+/** Returns undefined if there is no repository yet. Fails with `refused` if a known remote repository is gone or was replaced. */
+export function findRepository(autopilot: Autopilot, site: Site): Async<OpenRepository | undefined> {
+  const queue = autopilot.part(Repositories).queueOf(site.address)
+  return queue.add(() => connect(autopilot, site))
+}
+
+/** Like `findRepository`, but creates the repository for its first backup. */
+export function ensureRepository(autopilot: Autopilot, site: Site): Async<OpenRepository> {
+  const queue = autopilot.part(Repositories).queueOf(site.address)
+  return queue.add(() =>
+    safeTry(async function* () {
+      const existing = yield* connect(autopilot, site)
+      if (existing !== undefined) return ok(existing)
+      const repository = yield* newRepository(autopilot, site)
+      yield* repository.restic.run(['init'])
+      const created = site.local === undefined ? yield* repository.identify() : undefined
+      return ok(register(autopilot, site, repository, created?.id))
+    }),
+  )
+}
+
+/** Accepts the disk or the remote repository that is at the address now. */
+export function adoptRepository(autopilot: Autopilot, destination: DestinationSettings, address: string): Async<void> {
+  return safeTry(async function* () {
+    const folder = RepositoryFolder.of(destination.backup)
+    if (folder !== undefined) return adoptFolder(folder.root, autopilot)
+    const {state} = autopilot
+    const key = stateKey(address)
+    const repository = yield* newRepository(autopilot, {destination, address})
+    const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
+    // Adopting the same repository again must not erase its known damage.
+    if (id === state.rootId(key)) return ok()
+    state.setRootId(key, id)
+    new CheckMemory(state, key).damage = 'no'
+    autopilot.part(Repositories).opened.delete(key)
+    return ok()
+  })
+}
+
+function connect(autopilot: Autopilot, site: Site): Async<OpenRepository | undefined> {
+  return safeTry(async function* () {
+    const {local} = site
+    if (local !== undefined && !(yield* local.folder.hasRepository())) return ok(undefined)
+    const opened = autopilot.part(Repositories).opened.get(memoryKey(autopilot, site))
+    if (opened !== undefined) return ok(opened)
+    const repository = yield* newRepository(autopilot, site)
+    // The marker identifies a local repository, so no process is needed here.
+    if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
+
+    const found = yield* repository.identify()
+    const knownId = autopilot.state.rootId(stateKey(site.address)) ?? ANY_REPOSITORY
+    if (found === undefined) return knownId === ANY_REPOSITORY ? ok(undefined) : err(repository.gone('none'))
+    if (knownId !== ANY_REPOSITORY && found.id !== knownId) return err(repository.gone('another one'))
+    return ok(register(autopilot, site, repository, found.id))
+  })
+}
+
+function newRepository(autopilot: Autopilot, site: Site): Async<Repository> {
+  return repositoryLogin(autopilot, site.destination).map((login) => new Repository(site, login, autopilot))
+}
+
+function register(autopilot: Autopilot, site: Site, repository: Repository, id: string | undefined): OpenRepository {
+  const {state, timing} = autopilot
+  const key = memoryKey(autopilot, site)
+  if (id !== undefined && id !== state.rootId(key)) state.setRootId(key, id)
+  const opened = {repository, integrity: new Integrity(repository, new CheckMemory(state, key), timing), id}
+  autopilot.part(Repositories).opened.set(key, opened)
+  return opened
+}
+
+/** Disks that take turns at one path each have their own history of checks. The first one keeps the plain key. */
+function memoryKey({state}: Autopilot, {address, local}: Site): string {
+  const medium = local?.marker.medium
+  const isFurtherDisk = local !== undefined && medium !== undefined && medium !== state.rootId(local.folder.root)
+  return isFurtherDisk ? `${stateKey(address)} ${medium}` : stateKey(address)
+}

@@ -1,0 +1,182 @@
+import {createInterface} from 'node:readline'
+import type {Writable} from 'node:stream'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Clock} from '../../../domain/time/clock.js'
+import type {Async, Sink} from '../../catalog/payload.js'
+import {failureOfProgram, type Program, type Programs} from '../../programs/program.js'
+import {codeOf} from '../shared-folder.js'
+import type {Login} from './login.js'
+import {LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
+import {Queue} from './queue.js'
+
+/** How long to wait for another process to unlock the repository. restic itself does not wait. */
+const LOCK_WAIT_MS = 2 * 3_600_000
+const LOCK_PAUSE_MS = 2000
+/** After this time without progress, a server counts as unreachable. restic would wait for 15 minutes, or forever. */
+const STALL_MS = 120_000
+const MAX_STDERR_LENGTH = 2 ** 23
+
+/** A low `GOGC` saves memory and costs little time. `TZ` makes `--time` unambiguous when the clocks change. */
+const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
+/** After an error, these commands continue with other files or print a stack trace, so their last lines hide the cause. */
+const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
+  ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
+  ['dump', UNREADABLE],
+  ['ls', UNREADABLE],
+  ['restore', UNREADABLE],
+  ['stats', UNREADABLE],
+])
+/** These commands write nothing but a lock. */
+const READING: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
+
+export interface RunOptions {
+  readonly variables?: Login
+  readonly stallMs?: number
+  /** Fail instead of waiting for a lock, because a person is waiting. */
+  readonly isUrgent?: boolean
+  /** Receives the output, which is then not collected. */
+  readonly onLine?: (line: string) => void
+  /** Writes the input. Called again if the repository was locked. */
+  readonly feed?: (stdin: Writable) => Promise<void>
+}
+
+export interface Outcome {
+  readonly stdout: string
+  readonly stderr: string
+  readonly code?: number | undefined
+  readonly failure?: Failure | undefined
+  /** Set if the failure came from the receiver of the output. */
+  readonly isSinkFailure?: true
+}
+
+export interface ResticContext {
+  readonly login: Login
+  readonly programs: Programs
+  readonly clock: Clock
+  /** False if restic could not write a lock. */
+  canLock(): Promise<boolean>
+  /** Replaces a failure of restic with a more precise one, such as a disconnected disk. */
+  explain(failed: Failure, command: string | undefined): Failure
+}
+
+/** Runs the restic program on one repository. */
+export class Restic {
+  /** Keeps the commands of this process from locking each other out. */
+  readonly #queue = new Queue()
+  #version: Promise<string> | undefined
+
+  constructor(private readonly context: ResticContext) {}
+
+  get login(): Login {
+    return this.context.login
+  }
+
+  /** True if restic has at least this minor version, such as 15 for 0.15. */
+  async isAtLeast(wanted: number): Promise<boolean> {
+    this.#version ??= this.run(['version']).unwrapOr('')
+    const [major = 0, minor = 0] = [...(await this.#version).matchAll(/\d+/g)].map(Number)
+    return major > 0 || minor >= wanted
+  }
+
+  /** Runs a command, and returns its output. */
+  run(args: readonly string[], options: RunOptions = {}): Async<string> {
+    return this.attempt(args, options).andThen(({failure: failed, stdout}) => (failed ? err(failed) : ok(stdout)))
+  }
+
+  /** Like `run`, but a failed command is a result, so that the caller can inspect everything it printed. */
+  attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
+    const execute = (program: Program): Async<Outcome> =>
+      this.#queue.add(() => ResultAsync.fromSafePromise(collect(this.context.programs, program, options)))
+    return new ResultAsync(this.#retryWhileLocked(args, options, execute))
+  }
+
+  /** Passes the output of a command to `sink`. This bypasses the queue, because the receiver may be slow. */
+  pipe(args: readonly string[], sink: Sink): Async<Outcome> {
+    const execute = (program: Program): Async<Outcome> =>
+      ResultAsync.fromSafePromise(pipeOutput(this.context.programs, program, sink))
+    return new ResultAsync(this.#retryWhileLocked(args, {}, execute))
+  }
+
+  async #retryWhileLocked(
+    args: readonly string[],
+    options: RunOptions,
+    execute: (program: Program) => Async<Outcome>,
+  ): Promise<Result<Outcome, Failure>> {
+    const program = await this.#program(args, options)
+    const maxWaitMs = options.isUrgent === true ? LOCK_PAUSE_MS : LOCK_WAIT_MS
+    for (let waitedMs = 0; ; waitedMs += LOCK_PAUSE_MS) {
+      const result = await execute(program)
+      if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
+      const failed = result.value.failure
+      if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message))
+        return ok({...result.value, failure: this.context.explain(failed, args[0])})
+      // `unlock` removes only the locks of dead processes.
+      const unlocked = await this.run(['unlock'])
+      if (unlocked.isErr()) return err(unlocked.error)
+      await this.context.clock.sleep(LOCK_PAUSE_MS)
+    }
+  }
+
+  async #program(args: readonly string[], {stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
+    const skipsLock = READING.has(args[0]) && !(await this.context.canLock())
+    return {
+      command: 'restic',
+      args: skipsLock ? ['--no-lock', ...args] : args,
+      env: {...ENVIRONMENT, ...this.login, ...variables},
+      patienceMs: stallMs,
+      ...defined({cause: CAUSES.get(args[0])}),
+    }
+  }
+}
+
+async function collect(programs: Programs, program: Program, {feed, onLine}: RunOptions): Promise<Outcome> {
+  const {ended, process: child} = programs.start(program)
+  const chunks: Buffer[] = []
+  let stderr = ''
+  child.stderr.on('data', (text: string) => {
+    stderr += text
+    if (stderr.length > 2 * MAX_STDERR_LENGTH) stderr = stderr.slice(-MAX_STDERR_LENGTH)
+  })
+  if (onLine === undefined) child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
+  else createInterface({input: child.stdout}).on('line', onLine)
+  await feed?.(child.stdin)
+  child.stdin.end()
+  const end = await ended
+  return {stdout: Buffer.concat(chunks).toString(), stderr, code: end.code, failure: failureOfProgram(program, end)}
+}
+
+async function pipeOutput(programs: Programs, program: Program, sink: Sink): Promise<Outcome> {
+  const {ended, process: child} = programs.start(program)
+  child.stdin.end()
+  const output = child.stdout[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>
+  const read = async (): Promise<Uint8Array | undefined> => (await output.next().catch(() => undefined))?.value
+  const outcome = async (): Promise<Outcome> => {
+    const end = await ended
+    return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
+  }
+
+  // The sink starts only with the first bytes, so that a locked repository can still be retried.
+  let chunk = await read()
+  if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (; chunk !== undefined; chunk = await read()) yield chunk
+  }
+
+  const consumed = await ResultAsync.fromThrowable(sink, failureOfSink)(chunks())
+  const isCutOff = consumed.isErr() && chunk !== undefined
+  // restic removes its lock only after SIGINT.
+  if (isCutOff) child.kill('SIGINT')
+  while ((await read()) !== undefined);
+  const result = await outcome()
+  const {cause, isStuck} = await ended
+  // If restic failed first, its message says more than the receiver's complaint about a truncated archive.
+  const failedFirst = result.failure !== undefined && (!isCutOff || cause !== undefined || isStuck === true)
+  return consumed.isOk() || failedFirst ? result : {...result, failure: consumed.error, isSinkFailure: true}
+}
+
+function failureOfSink(error: unknown): Failure {
+  const kind = codeOf(error) === 'ENOSPC' ? 'no-capacity' : 'task-failed'
+  return failure(kind, `cannot read the backup: ${(error as Error).message}`)
+}

@@ -1,0 +1,184 @@
+import {deflateRawSync, inflateRawSync} from 'node:zlib'
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import type {Label, Receipt, Summary} from '../../catalog/records.js'
+import type {SigningKey, Trust} from '../signing.js'
+import {parseSummary} from '../summary.js'
+
+/** IDs become arguments of restic, so they must not look like options. */
+export const idSchema = z.string().check(z.regex(/^[\da-f]+$/))
+
+export const snapshotSchema = z.object({
+  id: idSchema,
+  time: z.string().check(z.refine((text) => !Number.isNaN(Date.parse(text)))),
+  /** Checksum of all files. */
+  tree: z.string(),
+  hostname: z.optional(z.string()),
+  tags: z.optional(z.array(z.string())),
+  paths: z.array(z.string()),
+  /** Available since restic 0.17. */
+  summary: z.optional(z.object({total_bytes_processed: z.int()})),
+})
+
+/** A snapshot as restic describes it. Its ID is the checksum of these fields. */
+export type SnapshotRecord = z.infer<typeof snapshotSchema>
+
+/** restic also saves a snapshot if its source failed halfway, so only the tag `COMPLETE` makes a snapshot a backup. */
+export const COMPLETE = 'homelab'
+export const UNFINISHED = 'homelab-unfinished'
+
+/** What a snapshot contains: individual files, or one archive in a format such as `tar`. */
+export interface Contents {
+  readonly format: string
+  readonly isOpaque?: true
+}
+export const FILES = 'files'
+
+const SIGNATURE = 'signature'
+/** Limits the unpacked size of a tag, because anyone with the password can write one. */
+const MAX_VALUE_BYTES = 2 ** 22
+/** Linux allows 128 KiB per argument, and usually 2 MiB for all arguments. */
+const MAX_TAG_LENGTH = 2 ** 16
+const MAX_SUMMARY_TAGS = 8
+
+/** Returns the name of the only file in a snapshot of a stream, whatever its format is. */
+export function streamFile(service: string): string {
+  return `/${service}.tar`
+}
+
+export function tagValue({tags = []}: SnapshotRecord, name: string): string | undefined {
+  return tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1)
+}
+
+export function hasTags({tags = []}: SnapshotRecord, ...wanted: readonly string[]): boolean {
+  return wanted.every((tag) => tags.includes(tag))
+}
+
+export function isBackupOf(snapshot: SnapshotRecord, service: string): boolean {
+  return hasTags(snapshot, COMPLETE, `service=${service}`)
+}
+
+/** Returns the tags of a snapshot that is still being written. */
+export function unfinishedTags(service: string, {run}: Label): string[] {
+  return [UNFINISHED, ...plainTags({service, run})]
+}
+
+/** Returns the tags of a complete backup, without the signature. */
+export function backupTags(service: string, receipt: Omit<Receipt, 'id'>, contents: Contents): string[] {
+  const {configFile, host, notes, run, sizeBytes, volume, wasRejected} = receipt
+  return [
+    COMPLETE,
+    ...plainTags({service, run, host, volume, size: sizeBytes, counts: wasRejected && 'false'}),
+    ...plainTags({format: contents.format, opaque: contents.isOpaque}),
+    ...packedTags('config', configFile),
+    ...packedTags('notes', notes),
+    ...summaryTags(receipt),
+  ]
+}
+
+export function receiptOf(snapshot: SnapshotRecord, service: string): Receipt {
+  const size = Number(tagValue(snapshot, 'size') ?? snapshot.summary?.total_bytes_processed)
+  return {
+    id: snapshot.id,
+    run: tagValue(snapshot, 'run') ?? '',
+    time: Date.parse(snapshot.time),
+    sizeBytes: Number.isSafeInteger(size) && size > 0 ? size : 0,
+    checksum: snapshot.id,
+    ...defined({
+      computer: snapshot.hostname,
+      configFile: z.string().safeParse(unpack(snapshot, 'config')).data,
+      host: tagValue(snapshot, 'host'),
+      volume: tagValue(snapshot, 'volume'),
+      notes: z.string().safeParse(unpack(snapshot, 'notes')).data,
+    }),
+    ...summaryOf(snapshot, service),
+    ...(tagValue(snapshot, 'counts') === 'false' && {wasRejected: true}),
+  }
+}
+
+export function contentsOf(snapshot: SnapshotRecord, service: string): Contents {
+  const format = tagValue(snapshot, 'format')
+  if (format !== undefined && /^\w+$/.test(format))
+    return {format, ...(tagValue(snapshot, 'opaque') !== undefined && {isOpaque: true})}
+  // Snapshots from before the catalog have no format tag.
+  if (!snapshot.paths.includes(streamFile(service))) return {format: FILES}
+  const volume = tagValue(snapshot, 'volume')
+  if (volume === undefined) return {format: 'tar'}
+  return {format: /\.vma(?:\.\w+)?$/.test(volume) ? 'vma' : 'tar', isOpaque: true}
+}
+
+/** Adds a signature to the tags. restic alone cannot tell who wrote a snapshot, and its password may be next to the repository. */
+export function withSignature(snapshot: SnapshotRecord, tags: readonly string[], key?: SigningKey): readonly string[] {
+  return key === undefined ? tags : [...tags, `${SIGNATURE}=${key.sign(manifestOf(snapshot, tags))}`]
+}
+
+export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
+  const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
+  return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
+}
+
+/** Returns a text that is equal for two snapshots only if they have the same signed fields and the same signature. */
+export function identityOf(snapshot: SnapshotRecord): string {
+  return JSON.stringify(manifestOf(snapshot, snapshot.tags ?? []))
+}
+
+function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonly string[]): object {
+  // `restic snapshots` sorts the paths by their bytes, but the stored snapshot has them in their original order.
+  const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
+  return {hostname, paths: sorted, tags: tags.toSorted(), time, tree}
+}
+
+function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
+  if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
+  // Snapshots from before the catalog have only their components, and the oldest ones only their paths.
+  const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
+  return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
+}
+
+/** Shortens a summary until it fits on a command line. Findings carry holds, so they are cut last. */
+function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
+  let summary: Summary = defined({baselines, components, findings, warnings})
+  for (const field of ['warnings', 'components', 'baselines', 'findings'] as const) {
+    for (let kept = summary[field]?.length ?? 0; kept > 0 && !fits(summary);) {
+      kept = Math.floor(kept / 2)
+      summary = {...summary, [field]: summary[field]?.slice(0, kept)}
+    }
+  }
+
+  return packedTags('summary', summary)
+}
+
+function fits(summary: Summary): boolean {
+  const isReadable = Buffer.byteLength(JSON.stringify(summary)) <= MAX_VALUE_BYTES
+  return isReadable && packedTags('summary', summary).length <= MAX_SUMMARY_TAGS
+}
+
+/** restic splits tags at commas, so a comma in a value could add a tag. */
+function plainTags(values: Readonly<Record<string, boolean | number | string | undefined>>): string[] {
+  return Object.entries(defined(values)).map(([name, value]) => `${name}=${String(value).replaceAll(/[,\0]/g, '_')}`)
+}
+
+/** Stores any JSON value in the tags `name`, `name.1`, `name.2` and so on. */
+function packedTags(name: string, value: unknown): string[] {
+  if (value === undefined) return []
+  const text = deflateRawSync(JSON.stringify(value)).toString('base64url')
+  return Array.from(
+    {length: Math.ceil(text.length / MAX_TAG_LENGTH)},
+    (_, index) => `${chunkName(name, index)}=${text.slice(index * MAX_TAG_LENGTH, (index + 1) * MAX_TAG_LENGTH)}`,
+  )
+}
+
+function unpack(snapshot: SnapshotRecord, name: string): unknown {
+  const chunks = Array.from({length: MAX_SUMMARY_TAGS}, (_, index) => tagValue(snapshot, chunkName(name, index)) ?? '')
+  if (chunks[0] === '') return undefined
+  try {
+    const packed = Buffer.from(chunks.join(''), 'base64url')
+    return JSON.parse(inflateRawSync(packed, {maxOutputLength: MAX_VALUE_BYTES}).toString())
+  } catch {
+    return undefined
+  }
+}
+
+function chunkName(name: string, index: number): string {
+  return index === 0 ? name : `${name}.${index}`
+}

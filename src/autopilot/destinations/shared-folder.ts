@@ -1,0 +1,305 @@
+import {spawn} from 'node:child_process'
+import {randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import type {FileHandle} from 'node:fs/promises'
+import path from 'node:path'
+
+const {O_CREAT, O_DIRECTORY = 0, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_WRONLY} = fs.constants
+/** `O_NONBLOCK` prevents waiting for a FIFO that replaces the file just before it is opened. */
+const EXISTING = O_NOFOLLOW | O_NONBLOCK
+/** `O_EXCL` fails on any existing entry, including links. */
+const NEW = O_WRONLY | O_CREAT | O_EXCL
+const CHUNK_BYTES = 2 ** 20
+
+/** The suffix of files that are still being written. */
+export const UNFINISHED = '.part'
+
+/** A folder entry is a link, FIFO or device, or has an unexpected size. */
+export class UnexpectedEntry extends Error {}
+
+export interface ReadOptions {
+  /** Offset of the first byte. */
+  readonly start?: number
+  /** Offset after the last byte. Default: the size of the file when it is opened, so that a growing file still ends. */
+  readonly end?: number
+  /** Every chunk but the last has exactly this size. Default: 1 MiB. */
+  readonly chunkBytes?: number
+  /** Read from the storage medium instead of the page cache. */
+  readonly fromMedium?: boolean
+}
+
+/**
+ * An open folder that others may be able to write to, such as a share on a NAS. All file access at a destination goes through this
+ * class. It never follows a link below the root, opens only regular files, and writes only to files that it created.
+ *
+ * Every `name` is a single path segment. The methods throw filesystem errors and `UnexpectedEntry`.
+ */
+export class SharedFolder {
+  /** Leads to the open folder even if someone replaces it with a link. Without /proc, this is the ordinary path. */
+  readonly #anchor: string
+  #descriptor: number | undefined
+
+  /** @param path for messages only */
+  private constructor(
+    readonly path: string,
+    descriptor: number,
+  ) {
+    const anchor = `/proc/self/fd/${descriptor}`
+    this.#anchor = fs.existsSync(anchor) ? anchor : path
+    this.#descriptor = descriptor
+  }
+
+  /**
+   * Opens a folder. The caller closes it.
+   * @param root comes from the config file, so it may contain links
+   * @param subfolders path segments below the root, none of which may be a link
+   * @returns undefined if the folder does not exist
+   */
+  static open(root: string, ...subfolders: readonly string[]): SharedFolder | undefined {
+    try {
+      return SharedFolder.#walk(root, subfolders, false)
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return undefined
+      throw error
+    }
+  }
+
+  /** Like `open`, but creates missing subfolders. The root must exist, because it may be the mount point of a missing disk. */
+  static create(root: string, ...subfolders: readonly string[]): SharedFolder {
+    return SharedFolder.#walk(root, subfolders, true)
+  }
+
+  static #walk(root: string, subfolders: readonly string[], create: boolean): SharedFolder {
+    let folder = new SharedFolder(root, fs.openSync(root, O_RDONLY | O_DIRECTORY))
+    for (const name of subfolders) folder = folder.closeAfter((parent) => parent.#subfolder(name, create))
+
+    return folder
+  }
+
+  close(): void {
+    if (this.#descriptor !== undefined) fs.closeSync(this.#descriptor)
+    this.#descriptor = undefined
+  }
+
+  /** Closes the folder as soon as `use` returns or throws, so `use` must be synchronous. */
+  closeAfter<T>(use: (folder: SharedFolder) => T): T {
+    try {
+      return use(this)
+    } finally {
+      this.close()
+    }
+  }
+
+  /** Returns the names of all entries, sorted. */
+  names(): string[] {
+    return this.#at('.', (folder) => fs.readdirSync(folder)).sort()
+  }
+
+  /** Describes the entry itself, not the target of a link. Returns undefined if it does not exist. */
+  stat(name: string): fs.Stats | undefined {
+    return this.#at(name, (entry) => fs.lstatSync(entry, {throwIfNoEntry: false}))
+  }
+
+  /** Reads a small file. Throws if it is larger than `maxBytes`. */
+  readText(name: string, maxBytes: number): string {
+    this.#requireFile(name, this.stat(name))
+    const descriptor = this.#at(name, (file) => fs.openSync(file, O_RDONLY | EXISTING))
+    try {
+      const stats = fs.fstatSync(descriptor)
+      this.#requireFile(name, stats)
+      if (stats.size > maxBytes) throw new UnexpectedEntry(`${this.pathOf(name)} is too large`)
+      const content = Buffer.alloc(stats.size)
+      return content.subarray(0, fs.readSync(descriptor, content, 0, stats.size, 0)).toString()
+    } finally {
+      fs.closeSync(descriptor)
+    }
+  }
+
+  /** Reads a file in chunks. Throws if it ends before `end`. */
+  async *read(name: string, options: ReadOptions = {}): AsyncGenerator<Buffer> {
+    const file = await this.#openFile(name, O_RDONLY)
+    try {
+      if (options.fromMedium === true) await dropCache(file)
+      yield* chunksOf(file, this.pathOf(name), options)
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** Makes the next read of a file come from the storage medium, even if another program reads it. */
+  async dropCache(name: string): Promise<void> {
+    const file = await this.#openFile(name, O_RDONLY)
+    await dropCache(file).finally(() => file.close())
+  }
+
+  /** Writes a small file and flushes it to the disk. Throws `EEXIST` if the name is taken. */
+  createText(name: string, text: string): void {
+    const descriptor = this.#at(name, (file) => fs.openSync(file, NEW, 0o600))
+    try {
+      fs.writeFileSync(descriptor, text)
+      fs.fsyncSync(descriptor)
+    } catch (error) {
+      this.remove(name)
+      throw error
+    } finally {
+      fs.closeSync(descriptor)
+    }
+  }
+
+  /** Writes a small file, and atomically replaces any file or link with that name. */
+  replaceText(name: string, text: string): void {
+    const unfinished = `${name}${UNFINISHED}`
+    this.remove(unfinished)
+    this.createText(unfinished, text)
+    this.rename(unfinished, name)
+  }
+
+  /** Creates an empty file for writing. An existing entry is unlinked first, so that a planted link receives no data. */
+  async createFile(name: string): Promise<FileHandle> {
+    this.remove(name)
+    return this.#atAsync(name, (file) => fs.promises.open(file, NEW, 0o600))
+  }
+
+  /**
+   * Opens an unfinished file for reading and writing. The caller must check its contents with `chunksOf`.
+   * @returns undefined if the file is missing or empty, or if someone else may have planted it: it has a second hard link, or its
+   * owner or mode differs from that of a new file
+   */
+  async reopenFile(name: string): Promise<FileHandle | undefined> {
+    if (this.stat(name)?.isFile() !== true) return undefined
+    // FAT and SMB mounts assign their own owner and mode, so only a new file shows what to expect.
+    const probe = `${name}.${randomBytes(4).toString('hex')}${UNFINISHED}`
+    this.createText(probe, '')
+    const expected = this.stat(probe)
+    this.remove(probe)
+    const file = await this.#openFile(name, O_RDWR).catch(() => undefined)
+    if (file === undefined) return undefined
+    const {mode, nlink, size, uid} = await file.stat()
+    if (size > 0 && nlink === 1 && uid === expected?.uid && mode === expected.mode) return file
+    await file.close()
+    return undefined
+  }
+
+  /** Renames an entry, or moves it to another folder. A link at either end is moved or replaced, not followed. */
+  rename(name: string, newName: string, newFolder: SharedFolder = this): void {
+    this.#at(name, (from) => newFolder.#at(newName, (to) => fs.renameSync(from, to)))
+  }
+
+  /** Unlinks a file or link. Missing entries and folders are ignored. */
+  remove(name: string): void {
+    if (this.stat(name)?.isDirectory() !== false) return
+    try {
+      this.#at(name, (entry) => fs.unlinkSync(entry))
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') throw error
+    }
+  }
+
+  /** Flushes renames to the disk, so that they survive a power failure. */
+  flush(): void {
+    try {
+      if (this.#descriptor !== undefined) fs.fsyncSync(this.#descriptor)
+    } catch (error) {
+      // Some network and FUSE filesystems cannot flush a folder.
+      if (codeOf(error) === 'EIO' || codeOf(error) === 'ENOSPC') throw error
+    }
+  }
+
+  /** Returns the path of an entry, for messages only. */
+  pathOf(name: string): string {
+    return path.join(this.path, name)
+  }
+
+  #subfolder(name: string, create: boolean): SharedFolder {
+    if (create && this.stat(name) === undefined) {
+      try {
+        this.#at(name, (folder) => fs.mkdirSync(folder, {mode: 0o700}))
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error
+      }
+    }
+
+    if (this.stat(name)?.isDirectory() === false) throw new UnexpectedEntry(`${this.pathOf(name)} is not a folder`)
+    const descriptor = this.#at(name, (folder) => fs.openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW))
+    return new SharedFolder(this.pathOf(name), descriptor)
+  }
+
+  async #openFile(name: string, access: number): Promise<FileHandle> {
+    // Merely opening a device can have side effects, so the type is checked before as well as after.
+    this.#requireFile(name, this.stat(name))
+    const file = await this.#atAsync(name, (entry) => fs.promises.open(entry, access | EXISTING))
+    try {
+      this.#requireFile(name, await file.stat())
+      return file
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  #requireFile(name: string, stats: fs.Stats | undefined): void {
+    if (stats?.isFile() === false) throw new UnexpectedEntry(`${this.pathOf(name)} is not a regular file`)
+  }
+
+  #at<T>(name: string, use: (entry: string) => T): T {
+    // After `close`, the descriptor's number may belong to another folder.
+    if (this.#descriptor === undefined) throw new Error(`${this.path} is closed`)
+    if (name === '' || name === '..' || name.includes('/'))
+      throw new UnexpectedEntry(`${JSON.stringify(name)} is not a file name`)
+    try {
+      return use(`${this.#anchor}/${name}`)
+    } catch (error) {
+      throw this.#withReadablePath(error)
+    }
+  }
+
+  async #atAsync<T>(name: string, use: (entry: string) => Promise<T>): Promise<T> {
+    return this.#at(name, use).catch((error: unknown) => {
+      throw this.#withReadablePath(error)
+    })
+  }
+
+  #withReadablePath(error: unknown): unknown {
+    if (error instanceof Error) error.message = error.message.replaceAll(`${this.#anchor}/`, () => `${this.path}/`)
+    return error
+  }
+}
+
+/**
+ * Reads an open file without moving its position. Throws if it ends before `end`.
+ * @param name for messages
+ */
+export async function* chunksOf(file: FileHandle, name: string, options: ReadOptions = {}): AsyncGenerator<Buffer> {
+  const {chunkBytes = CHUNK_BYTES, end = (await file.stat()).size, start = 0} = options
+  for (let offset = start; offset < end; offset += chunkBytes) {
+    const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, end - offset))
+    for (let filled = 0; filled < chunk.length;) {
+      const {bytesRead} = await file.read(chunk, filled, chunk.length - filled, offset + filled)
+      if (bytesRead === 0) throw new UnexpectedEntry(`${name} is shorter than it was`)
+      filled += bytesRead
+    }
+
+    yield chunk
+  }
+}
+
+/** Returns the code of a system error, such as `ENOSPC`. */
+export function codeOf(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException | undefined)?.code
+}
+
+/**
+ * Evicts a file from the page cache. Neither Node.js nor Bun has posix_fadvise, so GNU dd calls it on the open descriptor. Without
+ * GNU dd, or on a filesystem that ignores the advice, the next read may still come from the cache.
+ */
+async function dropCache(file: FileHandle): Promise<void> {
+  // The kernel evicts only pages that have been written out. Read-only filesystems may reject the call.
+  await file.sync().catch(() => {})
+  await new Promise((resolve) => {
+    // The environment of this process may contain secrets.
+    // eslint-disable-next-line no-restricted-globals -- only to find dd, as a spawn without an environment would
+    const env = {PATH: process.env['PATH']}
+    const dd = spawn('dd', ['iflag=nocache', 'count=0'], {env, stdio: [file.fd, 'ignore', 'ignore']})
+    dd.once('error', resolve).once('close', resolve)
+  })
+}

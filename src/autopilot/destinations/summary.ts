@@ -1,0 +1,48 @@
+import * as z from 'zod/mini'
+import {FINDING_KINDS, type Summary} from '../catalog/records.js'
+
+const text = z.optional(z.string())
+const flag = z.optional(z.literal(true))
+
+const componentSchema = z.object({
+  name: z.string(),
+  files: z.optional(z.int()),
+  sizeBytes: z.optional(z.int()),
+  paths: z.optional(z.array(z.string())),
+  identity: text,
+  mayBeEmpty: flag,
+  leftOut: text,
+  isIntended: flag,
+  problem: text,
+  remedy: text,
+})
+
+const holdSchema = z.object({run: z.string(), time: z.number()})
+
+const findingSchema = z.object({
+  id: z.string(),
+  service: z.string(),
+  destination: text,
+  kind: z.enum(FINDING_KINDS),
+  subject: z.string(),
+  severity: z.enum(['notice', 'problem']),
+  message: z.string(),
+  nextStep: z.string(),
+  holds: z.optional(z.array(holdSchema)),
+  openedAt: z.number(),
+})
+
+const summarySchema = z.object({
+  components: z.optional(z.array(componentSchema)),
+  warnings: z.optional(z.array(z.string())),
+  findings: z.optional(z.array(z.unknown())),
+  baselines: z.optional(z.array(holdSchema)),
+})
+
+/** Parses the summary in a manifest or a snapshot tag. Returns an empty summary if the value is malformed. */
+export function parseSummary(value: unknown): Summary {
+  const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
+  // A later version may store findings of other kinds. That must not cost the holds of the known ones.
+  const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
+  return {...rest, ...(known && {findings: known})} as Summary
+}

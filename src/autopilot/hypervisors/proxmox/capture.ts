@@ -1,0 +1,134 @@
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {isSameGuest} from '../../../domain/guest/identity.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Receipt} from '../../catalog/records.js'
+import type {Capturer} from '../../catalog/source.js'
+import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
+import {primaryTarget} from '../../settings/target.js'
+import {componentsOf} from './left-out-disks.js'
+
+const GUEST_REPLACED = 'guest-replaced'
+
+/** Captures a VM or container of the cluster. The destination runs vzdump, so the payload contains no data. */
+export function guestCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
+  return {
+    check: () =>
+      safeTry(async function* () {
+        const pve = yield* await autopilot.cluster()
+        yield* reachableGuest(pve, service)
+        return ok()
+      }),
+
+    capture: ({acceptedRefusal, earlier}, use) =>
+      safeTry(async function* () {
+        const pve = yield* await autopilot.cluster()
+        const guest = yield* reachableGuest(pve, service)
+        if (service.vmid !== undefined) {
+          yield* await checkNoNamesake(pve, service, guest, autopilot.settings.services)
+          if (acceptedRefusal !== GUEST_REPLACED) {
+            const volume = yield* lastVolumeOf(autopilot, service, guest, earlier)
+            if (volume !== undefined) yield* checkNotReplaced(pve, service, guest, volume)
+          }
+        }
+
+        const value = yield* use({native: {hypervisor: 'proxmox'}})
+        const components = yield* componentsOf(pve, guest)
+        return ok({value, components, warnings: []})
+      }),
+  }
+}
+
+/** Finds the guest of a service. Fails with `node-offline` or `no-quorum` if its node cannot back it up now. */
+export function reachableGuest(pve: Pve, service: ServiceSettings): Async<Guest> {
+  return safeTry(async function* () {
+    const [type, selector] = guestSelector(service)
+    const found = await pve.service(GuestService).find(type, selector)
+    if (found.isOk() ? found.value.status !== 'unknown' : found.error.kind !== 'not-found') return found
+    const inventory = pve.repository(Inventory)
+    const [{guests, nodes}, {cluster}] = yield* ResultAsync.combine([
+      inventory.resources(),
+      inventory.status(),
+    ] as const)
+    // Without quorum, all other nodes appear to be offline.
+    if (cluster?.quorate === false) return fail('no-quorum', 'the cluster has no quorum')
+    // A few minutes after a node fails, the cluster no longer reports the names of its guests.
+    const candidates = found.isOk()
+      ? [found.value]
+      : guests.filter((guest) => guest.name === undefined && guest.type === type)
+    const offline = nodes.find(
+      ({node, status}) => status === 'offline' && candidates.some((guest) => guest.node === node),
+    )
+    if (offline === undefined) return found
+    return fail('node-offline', `node ${offline.node} is offline`, {details: {node: offline.node}})
+  })
+}
+
+/**
+ * Fails with `conflict` if a guest has another name and another identity than the guest in an earlier backup. Proxmox VE gives
+ * the VMID of a deleted guest to the next new one, whose backups must not push out those of the old guest.
+ */
+export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Guest, volume: string): Async<void> {
+  return safeTry(async function* () {
+    const found = await pve.service(BackupInventoryService).find(volume)
+    if (found.isErr()) return found.error.kind === 'not-found' ? ok() : err(found.error)
+    const formerName = /^(\S+) \(homelab /.exec(found.value.notes ?? '')?.[1]
+    if (formerName === undefined || formerName === guest.name) return ok()
+    const current = yield* pve.repository(GuestRepository).config(guest)
+    const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
+    // Only the identity distinguishes a renamed guest from a new one, because a clone has the creation time of its template.
+    if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
+    const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, and is ${guestLabel(guest)} now`
+    return fail('conflict', message, {
+      hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
+      details: {reason: GUEST_REPLACED},
+    })
+  })
+}
+
+/** Fails with `conflict` if the configured VMID points to the guest that another service selects by its name. */
+async function checkNoNamesake(
+  pve: Pve,
+  service: ServiceSettings,
+  guest: Guest,
+  services: readonly ServiceSettings[],
+): Promise<Result<void, Failure>> {
+  const namesake = services.find(
+    ({name, type, vmid = guest.vmid}) =>
+      name !== service.name && name === guest.name && type === service.type && vmid === guest.vmid,
+  )
+  if (namesake === undefined) return ok()
+  const found = await pve.service(GuestService).find(...guestSelector(namesake))
+  // A service whose name matches several guests backs up none of them.
+  if (found.isErr()) return ok()
+  return fail('conflict', `VMID ${service.vmid} of ${service.name} is that of ${guest.name}, another service`, {
+    hint: 'Correct the VMID in the config file',
+  })
+}
+
+/** Returns the service's newest backup with the VMID of the guest. The storage is listed if the catalog has none. */
+function lastVolumeOf(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  guest: Guest,
+  earlier: readonly Receipt[],
+): Async<string | undefined> {
+  const hasVmid = ({id}: Receipt): boolean => parseBackupVolume(id)?.vmid === guest.vmid
+  return safeTry(async function* () {
+    const recorded = earlier.find(hasVmid)
+    if (recorded !== undefined) return ok(recorded.id)
+    const destination = yield* autopilot.drivers.destination(primaryTarget(autopilot.settings, service))
+    const {replicas} = yield* destination.list({known: earlier})
+    return ok(replicas.map(({receipt}) => receipt).find(hasVmid)?.id)
+  })
+}

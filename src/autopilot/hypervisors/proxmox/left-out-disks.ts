@@ -1,0 +1,82 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {diskControllers, excludedDisks, nodeFolders, type ExcludedDisk} from '../../../domain/backup/coverage.js'
+import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
+import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import {topicOf, type Guest} from '../../../domain/guest.js'
+import {identityOf} from '../../../domain/guest/identity.js'
+import {naturalOrder} from '../../../domain/text/natural-order.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {MappingRepository} from '../../../repositories/cluster/mappings.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {PhysicalDiskRepository} from '../../../repositories/node/disks.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {following} from '../../../services/lookup/follow-guest.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Component} from '../../settings/component.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+const REASONS: Readonly<Record<ExcludedDisk['reason'], string>> = {
+  'backup=0': 'its option backup is off',
+  'bind mount': 'it is a folder of the node; back it up as a service of type generic',
+  'not asked for': 'mount points are backed up only with the option backup',
+}
+const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back them up from inside of the VM'
+const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
+
+/** Returns the disks, mount points and shared folders of a guest. Those that vzdump skips have `leftOut`. */
+export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
+  const guests = pve.repository(GuestRepository)
+  return safeTry(async function* () {
+    // The guest may have migrated since its backup began. vzdump ignores pending changes.
+    const [current, pending] = yield* await following(pve.repository(Inventory), guest, (located) =>
+      ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
+    )
+    const controllers = await passedThroughControllers(pve, guest, current)
+    return ok([
+      ...diskComponents(guest, current, pending),
+      ...controllers.map((name) => ({name, leftOut: PASSED_THROUGH})),
+      ...nodeFolders(current).map((name) => ({name, leftOut: REASONS['bind mount']})),
+    ])
+  })
+}
+
+/** Returns no controllers if the login may not list the devices of the node. */
+async function passedThroughControllers(pve: Pve, {node}: Guest, config: Config): Promise<string[]> {
+  if (!Object.keys(config).some((key) => key.startsWith('hostpci'))) return []
+  const controllers = await pve.repository(PhysicalDiskRepository).controllers(node)
+  const mappings = await pve.repository(MappingRepository).list('pci')
+  return diskControllers(config, controllers.unwrapOr([]), mappings.unwrapOr([]))
+}
+
+function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
+  const command = `homelab proxmox ${topicOf(type)}`
+  const identity = identityOf(type, current).toLowerCase()
+  const reasons = new Map(excludedDisks(type, current).map(({key, reason}) => [key, reason]))
+  const excludedAfterRestart = new Set(excludedDisks(type, pending).map(({key}) => key))
+  return Object.keys(current)
+    .filter((key) => isDiskKey(type, key))
+    .sort(naturalOrder)
+    .map((key) => readDisk(type, key, String(current[key])))
+    .filter(({kind}) => !WITHOUT_DATA.has(kind))
+    .map(({key: name, kind}): Component => {
+      if (kind === 'unused') {
+        const remedy = `${command} disk attach ${vmid} ${name}${type === 'lxc' ? ' --mount /PATH' : ''}`
+        return {name, leftOut: 'it is detached from the guest', remedy}
+      }
+
+      const reason = reasons.get(name)
+      if (reason === undefined) return {name, ...(identity !== '' && {identity})}
+      if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
+      if (name in pending && !excludedAfterRestart.has(name))
+        return {name, leftOut: 'its option backup takes effect after a restart', remedy: `${command} reboot ${vmid}`}
+      const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
+      return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
+    })
+}
+
+/** Returns the value of a disk option with backups enabled. */
+function withBackup(value: string): string {
+  return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
+}

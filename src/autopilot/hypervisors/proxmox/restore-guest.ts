@@ -1,0 +1,185 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import type {TaskSummary} from '../../../domain/task/task.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import {PowerService} from '../../../services/guest/power.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {TaskService} from '../../../services/task/tasks.js'
+import type {Async} from '../../catalog/payload.js'
+import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../catalog/restorer.js'
+import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
+
+interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
+  /** Back up the guest before it is overwritten. Default: true. */
+  readonly safetyCopy?: boolean
+  /** Default: start the guest only if it is running now. */
+  readonly start?: boolean
+}
+
+/** One attempt to restore a guest from a volume on a Proxmox storage. */
+interface Attempt {
+  readonly pve: Pve
+  readonly service: ServiceSettings
+  readonly volume: string
+  readonly request: RestoreRequest
+  readonly context: RestoreContext
+  readonly options: WaitOptions
+}
+
+/** Plans to restore a guest in place or under a new name. A deleted guest gets its former VMID back. */
+export function planGuestRestore(
+  pve: Pve,
+  service: ServiceSettings,
+  volume: string,
+  choice: GuestChoice,
+): ReturnType<BackupRestoreService['plan']> {
+  const {as, safetyCopy = true, start} = choice
+  const vmid = parseBackupVolume(volume)?.vmid
+  return safeTry(async function* () {
+    const found = await pve.service(GuestService).find(...guestSelector(service))
+    const isGone = as === undefined && found.isErr() && found.error.kind === 'not-found'
+    const inPlace = choice.inPlace && !isGone
+    if (inPlace) yield* guestToOverwrite(pve, service, vmid)
+    return pve.service(BackupRestoreService).plan({
+      backup: volume,
+      places: {},
+      inPlace,
+      stop: inPlace,
+      safetyCopy: inPlace && safetyCopy,
+      live: false,
+      settings: {storage: {from: new Map()}, options: {}},
+      ...defined({start}),
+      ...(isGone && defined({vmid})),
+      ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
+    })
+  })
+}
+
+/**
+ * Returns the guest that a restore in place would overwrite, or undefined if it was deleted. Fails with `refused` if the backup
+ * has another VMID, because that VMID may belong to a different guest by now.
+ */
+export function guestToOverwrite(
+  pve: Pve,
+  service: ServiceSettings,
+  vmid: number | undefined,
+): Async<Guest | undefined> {
+  return pve
+    .service(GuestService)
+    .find(...guestSelector(service))
+    .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
+    .andThen((guest) => {
+      if (guest === undefined || vmid === undefined || guest.vmid === vmid) return ok(guest)
+      return fail('refused', `cannot overwrite ${guestLabel(guest)} with a backup of VMID ${vmid}`, {
+        hint: 'Restore a copy: --as NAME',
+      })
+    })
+}
+
+/** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
+export function restoreGuest(attempt: Attempt): Async<RestoredGuest> {
+  const {context, options, pve, request, service, volume} = attempt
+  const {before, task} = context.progress
+  const {as, inPlace} = request
+  const guests = pve.service(GuestService)
+  return safeTry(async function* () {
+    const original = inPlace ? await guests.find(...guestSelector(service)) : undefined
+    if (original?.isOk() === true) return overwrite(attempt, original.value)
+
+    // The task of an interrupted attempt keeps running on the node.
+    if (!inPlace && task !== undefined) {
+      const ended = await pve.service(TaskService).waitOk(task, 'the interrupted restore', options)
+      if (ended.isOk()) {
+        const type = task.includes(':qmrestore:') ? 'qemu' : 'lxc'
+        const created = yield* guests.find(type, `vmid=${Number(task.split(':')[6])}`)
+        return resultOf(attempt, created, task, 'copy')
+      }
+    }
+
+    const start = before?.wasRunning || undefined
+    const plan = yield* planGuestRestore(pve, service, volume, {inPlace, ...defined({as, start})})
+    return plan.apply(options)
+  })
+}
+
+function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
+  const {context, options, pve, service, volume} = attempt
+  const recorded = context.progress.before
+  return safeTry(async function* () {
+    if (recorded !== undefined) yield* waitForTasks(attempt, guest)
+    const tasks = yield* restoreTasks(pve, guest)
+    const before = recorded ?? {wasRunning: guest.status === 'running', tasks: tasks.map(({upid}) => upid)}
+    const isNew = ({upid}: TaskSummary): boolean => !before.tasks.includes(upid)
+    const earlier = tasks.find((task) => isNew(task))
+    if (before.isPartial !== true && (earlier?.state === 'ok' || earlier?.state === 'warnings')) {
+      yield* startAgain(attempt, guest, before)
+      return resultOf(attempt, guest, earlier.upid, 'in-place')
+    }
+
+    const hasBegun = earlier !== undefined || before.isPartial === true
+    if (!hasBegun && recorded !== undefined && context.isScheduled) return err(await undo(attempt, guest, before))
+
+    context.onProgress({before})
+    const choice = {inPlace: true, safetyCopy: !hasBegun, ...(before.wasRunning && {start: true})}
+    const restored = await planGuestRestore(pve, service, volume, choice).andThen((plan) => plan.apply(options))
+    if (restored.isOk()) return restored
+    const isPartial = hasBegun || (await restoreTasks(pve, guest).unwrapOr([])).some((task) => isNew(task))
+    const failed: RestoreFailure = {...restored.error, isPartial}
+    return err(failed)
+  })
+}
+
+/** Gives up a restore that was interrupted before it overwrote anything. */
+async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
+  const state = await startAgain(attempt, guest, before).match(
+    () => `${guestLabel(guest)} is as it was`,
+    ({message}) => `${guestLabel(guest)} could not be started again: ${message}`,
+  )
+  return {...failure('refused', `the restore was interrupted before it began; ${state}`), isPartial: false}
+}
+
+function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: OriginalState): Async<void> {
+  return safeTry(async function* () {
+    const status = yield* pve.repository(GuestRepository).status(guest)
+    if (wasRunning && status !== 'running') yield* pve.service(PowerService).power('start', guest, {}, options)
+    return ok()
+  })
+}
+
+/** Waits for the tasks that an interrupted attempt has started. */
+function waitForTasks({options, pve}: Attempt, guest: Guest): Async<void> {
+  return safeTry(async function* () {
+    const tasks = yield* pve.repository(TaskRepository).list(guest.node, {vmid: guest.vmid})
+    for (const {upid} of tasks.filter(({state}) => state === 'running'))
+      yield* pve.service(TaskService).wait(upid, `task of ${guestLabel(guest)}`, options)
+    return ok()
+  })
+}
+
+/** Lists the restore tasks of a guest, newest first. */
+function restoreTasks(pve: Pve, {node, type, vmid}: Guest): Async<TaskSummary[]> {
+  return pve.repository(TaskRepository).list(node, {vmid, type: type === 'qemu' ? 'qmrestore' : 'vzrestore'})
+}
+
+/** Describes a restore whose task was started by an earlier attempt. */
+function resultOf(
+  {pve, request, volume}: Attempt,
+  guest: Guest,
+  upid: string,
+  kind: RestoredGuest['kind'],
+): Async<RestoredGuest> {
+  const {name = '', node, type, vmid} = guest
+  const source = {volume, time: new Date(request.backup.time).toISOString()}
+  return safeTry(async function* () {
+    const status = await pve.repository(GuestRepository).status(guest).unwrapOr('unknown')
+    const task = yield* pve.service(TaskService).waitOk(upid, 'restore', {deadline: Number.POSITIVE_INFINITY})
+    return ok({vmid, name, type, node, status, kind, source, task})
+  })
+}

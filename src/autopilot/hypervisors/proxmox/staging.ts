@@ -1,0 +1,114 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
+import {StorageRepository} from '../../../repositories/storage/storages.js'
+import {BackupChangeService} from '../../../services/backup/change.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import {StorageCheck} from '../../../services/storage/check.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async, Payload} from '../../catalog/payload.js'
+import type {Receipt} from '../../catalog/records.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {pipeInto} from '../../sources/unpack.js'
+import {onNode, runOnNode} from './volume-files.js'
+
+// Proxmox VE restores only from its own storages, so a copy from any other destination is first sent to a node.
+
+const REMOVAL_MS = 600_000
+/** Storage types that keep backups as files. */
+const FILE_STORAGES = new Set(['btrfs', 'cephfs', 'cifs', 'dir', 'glusterfs', 'nfs'])
+const ARCHIVE_NAME =
+  /^(vzdump-(qemu|lxc)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_)(\d\d)\.(?:tar|tgz|vma)(?:\.(?:gz|lzo|zst))?$/
+
+/** Only the sender knows whether all data has arrived, so it runs `FINISH` or `DROP` afterwards. `$1` is the volume. */
+const STORE = 'file=$(pvesm path "$1") && mkdir -p "${file%/*}" && cat >"$file.tmp"'
+const FINISH = 'file=$(pvesm path "$1") && mv "$file.tmp" "$file"'
+const DROP = 'file=$(pvesm path "$1") && rm -f "$file.tmp"'
+
+/** The name of the archive that a copy was made from. */
+export interface ArchiveName {
+  readonly vmid: number
+  /** Possible names for the uncompressed archive, best first. They differ from the original in their seconds. */
+  readonly candidates: readonly string[]
+}
+
+/** Checks the archive name in a receipt, which anyone with write access to the destination may have chosen. Fails with `refused`. */
+export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Receipt): Result<ArchiveName, Failure> {
+  const [, start, type, vmid, seconds] = ARCHIVE_NAME.exec(volume) ?? []
+  if (type !== (service.type === 'lxc' ? 'lxc' : 'qemu'))
+    return fail('refused', `cannot restore ${id}: it does not name a Proxmox VE archive of this guest type`)
+  const candidates = Array.from({length: 59}, (_, index) => {
+    const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
+    return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
+  })
+  return ok({vmid: Number(vmid), candidates})
+}
+
+/** Sends a copy to a storage of the cluster, and returns its volume ID. The caller deletes it with `unstage`. */
+export function stage(autopilot: Autopilot, service: ServiceSettings, copy: Receipt, {stream}: Payload): Async<string> {
+  return safeTry(async function* () {
+    if (stream === undefined) return fail('not-supported', `cannot send ${copy.id} to the cluster`)
+    const {candidates} = yield* archiveNameOf(service, copy)
+    const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes)
+    // An existing backup with the same name would be replaced now, and deleted after the restore.
+    const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
+    if (volume === undefined) return fail('already-exists', `storage ${storage} has no unused name for ${copy.id}`)
+
+    const receiver = yield* onNode(autopilot, node, STORE, [volume])
+    const sent = await pipeInto(stream, receiver, autopilot.programs)
+    if (sent.isErr()) {
+      await runOnNode(autopilot, node, DROP, [volume])
+      return err(sent.error)
+    }
+
+    yield* runOnNode(autopilot, node, FINISH, [volume])
+    return ok(volume)
+  })
+}
+
+/** Deletes an archive that `stage` has stored. */
+export function unstage(autopilot: Autopilot, volume: string): Async<unknown> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const found = yield* pve.service(BackupInventoryService).find(volume)
+    return pve.service(BackupChangeService).delete(found, autopilot.installation.waitOptions(REMOVAL_MS))
+  })
+}
+
+interface UsableStorage {
+  readonly storage: string
+  readonly node: string
+  /** IDs of the backups on the storage. */
+  readonly volumes: readonly string[]
+}
+
+/** Finds a storage that responds and has enough free space. The configured one is preferred, but it may have been lost. */
+function usableStorage(autopilot: Autopilot, bytes: number): Async<UsableStorage> {
+  const rank = ({storage}: StorageDefinition): number => (storage === autopilot.settings.backup.storage ? 0 : 1)
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const storages = (yield* pve.repository(StorageRepository).list())
+      .filter(({content, enabled, type}) => enabled && content.includes('backup') && FILE_STORAGES.has(type))
+      .sort((a, b) => rank(a) - rank(b))
+    const {nodes} = yield* pve.repository(Inventory).resources('node')
+    const online = nodes.filter(({status}) => status === 'online').map(({node}) => node)
+
+    const problems = new Set<string>()
+    for (const {nodes: allowed, storage} of storages) {
+      for (const node of online.filter((name) => allowed?.includes(name) ?? true)) {
+        const listed = await pve
+          .service(StorageCheck)
+          .require({node, storage, bytes})
+          .andThen(() => pve.repository(NodeStorageRepository).volumes(node, storage, {content: 'backup'}))
+        if (listed.isOk()) return ok({storage, node, volumes: listed.value.map(({volume}) => volume)})
+        problems.add(listed.error.message)
+      }
+    }
+
+    return fail('not-found', ['the cluster has no storage for archives of backups', ...problems].join('; '), {
+      hint: 'Add one with content backup, e.g.: homelab proxmox storage set local --content backup',
+    })
+  })
+}

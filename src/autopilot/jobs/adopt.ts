@@ -1,0 +1,35 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import {targetsOf, type Target} from '../settings/target.js'
+import {refreshTargets} from './scrub.js'
+
+/**
+ * Accepts the disk or repository that a destination has now, and scans it. Returns how many replicas it already has.
+ * Fails with `not-supported` if the destination has no marker, as a Proxmox storage does.
+ * @param name a destination in `backup.copies`; undefined for the primary one
+ */
+export function adoptDestination(autopilot: Autopilot, name: string | undefined): Async<{readonly replicas: number}> {
+  const {catalog, drivers, settings} = autopilot
+  const isNamed = ({destination}: Target): boolean => name === (destination.isPrimary ? undefined : destination.name)
+  const targets = settings.services.filter(({backup}) => backup).flatMap((service) => targetsOf(settings, service))
+  return safeTry(async function* () {
+    const adoptable: Target[] = []
+    for (const target of targets.filter((candidate) => isNamed(candidate))) {
+      const destination = yield* drivers.destination(target)
+      if (destination.adopt === undefined) continue
+      if (adoptable.length === 0) yield* destination.adopt()
+      adoptable.push(target)
+    }
+
+    if (adoptable.length === 0) {
+      return fail('not-supported', `${name ?? 'the primary destination'} has no folder or repository to adopt`, {
+        hint: 'A Proxmox storage needs no adoption. Select it with backup.storage in the config file',
+      })
+    }
+
+    await refreshTargets(autopilot.anew(), adoptable, 0)
+    return ok({replicas: adoptable.flatMap((target) => catalog.replicas(target)).length})
+  })
+}

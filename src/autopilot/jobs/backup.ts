@@ -1,0 +1,224 @@
+import os from 'node:os'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Autopilot} from '../autopilot.js'
+import {reconcile, type FindingChanges} from '../catalog/findings.js'
+import type {Async} from '../catalog/payload.js'
+import type {Label, Receipt} from '../catalog/records.js'
+import {findingStatus, type FindingStatus} from '../catalog/status.js'
+import {addressOf} from '../programs/program.js'
+import {failureText, ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {leftOutText, type Component} from '../settings/component.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import type {ServiceStep, Step} from '../state/state.js'
+import {newestIntact} from './backups.js'
+import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
+import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
+import {sharingFiles} from './overlap.js'
+import {scanTarget} from './scan.js'
+import {expiredAt, maintain, recordStored, storeReplica} from './store.js'
+
+export interface BackupOptions extends RunOptions {
+  /** Acknowledges what was already reported for these services, and empty paths in a first backup. No check is skipped. */
+  readonly accept: boolean
+}
+
+/** The new backup of a service. */
+export interface ServiceResult {
+  readonly service: string
+  readonly run: string
+  readonly backup: string
+  readonly time: string
+  readonly sizeBytes: number
+  /** Old backups that were deleted after this one was made. */
+  readonly deleted: readonly string[]
+  readonly warnings?: readonly string[]
+  /** The components of the service that are not in the backup. */
+  readonly leftOut?: readonly Component[]
+  /** The open findings of the service, except for those about copies. */
+  readonly findings?: readonly FindingStatus[]
+  /** Destinations to which the backup was copied. */
+  readonly copies?: readonly string[]
+}
+
+/** What a backup of a service would do, for `--dry-run`. */
+export interface BackupPreview {
+  readonly service: string
+  readonly destination: string
+  /** Old backups that would be deleted. */
+  readonly delete: readonly string[]
+}
+
+/** Runs that back up services. Every backup that can be read and stored is kept; what looks wrong in it becomes a finding. */
+export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
+  protected readonly kind = 'backup'
+  protected override readonly canRepeat = true
+  protected override readonly alertsByAge = true
+
+  /** Returns where a backup would be stored now, and which old ones would be deleted. */
+  preview(service: ServiceSettings): Async<BackupPreview> {
+    const {autopilot} = this
+    const target = primaryTarget(autopilot.settings, service)
+    const time = autopilot.timing.now()
+    return safeTry(async function* () {
+      const destination = yield* autopilot.drivers.destination(target)
+      yield* autopilot.drivers.source(service).check()
+      const description = yield* destination.describe()
+      yield* scanTarget(autopilot, target)
+      const receipt = {id: '', run: '', time, sizeBytes: 0}
+      const planned = {receipt, observations: [{kind: 'read', at: time, sizeBytes: 0} as const]}
+      const expired = expiredAt(autopilot, target, time, [planned])
+      return ok({service: service.name, destination: description, delete: expired.map(({id}) => id)})
+    })
+  }
+
+  protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {
+    if (result.isErr()) return {event: 'backup_failed', text: failureText(result.error)}
+    const {leftOut = [], sizeBytes, warnings = []} = result.value
+    const lines = [
+      `backed up: ${formatSize(sizeBytes)}`,
+      ...leftOut.map((component) => leftOutText(component)),
+      ...warnings,
+    ]
+    return {event: 'backup_success', text: lines.join('\n')}
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    {accept}: BackupOptions,
+    before: Step,
+  ): Promise<Result<ServiceResult, Failure>> {
+    const {autopilot} = this
+    const {catalog, settings, state, timing} = autopilot
+    const target = primaryTarget(settings, service)
+    return safeTry(async function* () {
+      const unfinished = unfinishedRestore(autopilot, service)
+      if (unfinished !== undefined && !accept) return err(notRestored(service.name, unfinished))
+      state.closeRestores(service.name, run)
+      if (accept) acknowledgeReported(autopilot, target)
+      await scanBeforeBackup(autopilot, target)
+
+      // A run that was killed may have stored its backup already. Only a finished receipt has components.
+      const finished = catalog
+        .replicas(target)
+        .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
+      const isResumed = before.state !== 'planned'
+      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, accept, isResumed}))
+      const {receipt} = made
+      const {deleted, warnings} = await maintain(autopilot, target, receipt)
+      if (made.cleanupFailure !== undefined) return err(notStarted(service.name, receipt.id, made.cleanupFailure))
+
+      const findings = catalog.openFindings(service.name).filter(({destination}) => destination === undefined)
+      const leftOut = (receipt.components ?? []).filter((component) => component.leftOut && !component.isIntended)
+      const allWarnings = [...(receipt.warnings ?? []), ...warnings]
+      return ok({
+        service: service.name,
+        run,
+        backup: receipt.id,
+        time: new Date(receipt.time).toISOString(),
+        sizeBytes: receipt.sizeBytes,
+        deleted,
+        ...(allWarnings.length > 0 && {warnings: allWarnings}),
+        ...(leftOut.length > 0 && {leftOut}),
+        ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding, timing.now()))}),
+      })
+    })
+  }
+}
+
+interface NewBackup {
+  readonly receipt: Receipt
+  readonly cleanupFailure?: Failure | undefined
+}
+
+/** Captures a service, stores it, compares it with the previous backup, and records the receipt together with the findings. */
+function makeBackup(
+  autopilot: Autopilot,
+  target: Target,
+  {accept, isResumed, run}: {readonly run: string; readonly accept: boolean; readonly isResumed: boolean},
+): Async<NewBackup> {
+  const {catalog, drivers, settings, state, timing} = autopilot
+  const {service} = target
+  const host = addressOf(service.host)
+  const label: Label = {run, time: timing.now(), configFile: settings.file, computer: os.hostname(), host}
+  const options = {isResumed, onTask: (task: string) => state.setTask(run, service.name, task)}
+  const all = earlierBackups(autopilot, service)
+  const earlier = all.filter((backup, index) => backup.run !== all[index - 1]?.run && backup.run !== run)
+  const refusal = state.lastStep(service.name, 'backup', run)?.result?.['reason']
+  const context = {
+    run,
+    earlier,
+    ...defined({acceptedRefusal: accept && typeof refusal === 'string' ? refusal : undefined}),
+  }
+
+  const stored = storeReplica(autopilot, target, {label, options}, (upload) =>
+    safeTry(async function* () {
+      const captured = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
+      const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
+      const scope = {service: service.name, kinds: CONTENT_FINDINGS}
+      const found = reconcile(catalog.findings(service.name), scope, findings, timing.now())
+      const changes = accept && earlier.length === 0 ? withEmptyAccepted(found, timing.now()) : found
+      const listed = yield* upload.commit({
+        components,
+        warnings: [...captured.warnings, ...captured.value.warnings],
+        findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined),
+        baselines: history.baselines,
+      })
+      return ok({stored: listed, changes, history, cleanupFailure: captured.cleanupFailure})
+    }),
+  )
+  return stored.map(({changes, cleanupFailure, history, stored: listed}) => {
+    state.transaction(() => {
+      recordStored(autopilot, target, listed)
+      catalog.saveHistory(service.name, history)
+      applyFindings(autopilot, changes)
+      reviewTarget(autopilot, target)
+    })
+    return {receipt: listed.receipt, cleanupFailure}
+  })
+}
+
+/**
+ * Brings the catalog up to date, so that the new backup is compared with the right one. A failed scan does not prevent the backup.
+ * If the primary destination has no backups, for example on a new disk, the copies say what the service used to contain.
+ */
+async function scanBeforeBackup(autopilot: Autopilot, target: Target): Promise<void> {
+  const scanned = await scanTarget(autopilot, target)
+  if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
+  const unknown = copyTargets(autopilot.settings, [target.service]).filter(
+    (copy) => autopilot.catalog.scan(copy) === undefined,
+  )
+  await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
+}
+
+function withEmptyAccepted({current, opened, resolved}: FindingChanges, now: number): FindingChanges {
+  const accepted = (findings: FindingChanges['current']) =>
+    findings.map((finding) => (finding.kind === 'component-empty' ? {...finding, acknowledgedAt: now} : finding))
+  return {current: accepted(current), opened: accepted(opened), resolved}
+}
+
+function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {
+  return [service, ...sharingFiles(service, settings.services)]
+    .flatMap(({name}) => state.openRestores(name))
+    .find(({result}) => result?.['inPlace'] === true)
+}
+
+/** Half-restored data is neither the old nor the new state, and must not become the newest backup. */
+function notRestored(name: string, {run, service}: ServiceStep): Failure {
+  const whose = service === name ? 'its restore' : `the restore of ${service}, which has the same files,`
+  return failure('refused', `${name} was not backed up, because ${whose} was not completed`, {
+    hint: `To complete it: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
+    details: {reason: 'restore-open', run},
+  })
+}
+
+function notStarted(name: string, backup: string, {message}: Failure): Failure {
+  return failure('task-failed', `${name} was backed up, but may still be stopped: ${message}`, {
+    hint: 'Check whether it works, or start it by hand',
+    details: {backup},
+  })
+}

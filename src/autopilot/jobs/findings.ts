@@ -1,0 +1,331 @@
+import fs from 'node:fs'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import {momentsIn} from '../../domain/time/zone.js'
+import type {Autopilot} from '../autopilot.js'
+import {
+  adviceFor,
+  ALL_SERVICES,
+  canAcknowledge,
+  holdExpiry,
+  isReminderDue,
+  reconcile,
+  type FindingChanges,
+  type FindingScope,
+} from '../catalog/findings.js'
+import type {Finding, FindingDraft, FindingKind} from '../catalog/records.js'
+import {targetStatus} from '../catalog/target-status.js'
+import {assess} from '../catalog/verdict.js'
+import {Outbox} from '../channels/outbox.js'
+import type {NotificationEvent} from '../settings/notification.js'
+import {primaryTarget, targetsOf, type Target} from '../settings/target.js'
+
+/** The findings that follow from the replicas of a target. */
+export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
+
+/** An alert's title has to make sense alone, on a lock screen. */
+const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
+  'backup-too-old': (noun) => `no recent ${noun}`,
+  'component-empty': () => 'backup may be incomplete',
+  'component-excluded': () => 'backup is incomplete',
+  'component-missing': () => 'data no longer backed up',
+  'component-problem': () => 'backup is incomplete',
+  'files-corrupted': () => 'files may be corrupted',
+  'files-lost': () => 'files deleted or overwritten',
+  'guest-replaced': () => 'guest was replaced',
+  'history-deleted': (noun) => `${plural(noun)} were deleted`,
+  'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
+  'replica-damaged': (noun) => `damaged ${noun}`,
+  'shared-disk': () => 'copies are not on a separate disk',
+  'size-dropped': () => 'backup is much smaller',
+  'source-warning': () => 'backup finished with a warning',
+}
+
+/** Records the result of a check: alerts once for each new finding, and once when a problem is resolved. */
+export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
+  const {catalog, state} = autopilot
+  state.transaction(() => {
+    for (const finding of current) catalog.saveFinding(finding)
+    for (const finding of opened) if (finding.acknowledgedAt === undefined) alert(autopilot, finding)
+    for (const finding of resolved) {
+      catalog.forgetFinding(finding)
+      const outbox = autopilot.part(Outbox)
+      const isAwaited = finding.severity === 'problem' && finding.acknowledgedAt === undefined
+      if (isAwaited) outbox.queue('service_recovered', nameOf(finding), 'the problem is resolved', subjectOf(finding))
+      else outbox.dismiss(subjectOf(finding))
+    }
+  })
+}
+
+export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts: readonly FindingDraft[]): void {
+  const {catalog, state, timing} = autopilot
+  state.transaction(() =>
+    applyFindings(autopilot, reconcile(catalog.findings(scope.service), scope, drafts, timing.now())),
+  )
+}
+
+export function scopeOf({destination, service}: Target, kinds: readonly FindingKind[]): FindingScope {
+  return {service: service.name, kinds, ...(!destination.isPrimary && {destination: destination.name})}
+}
+
+/**
+ * Derives the findings of a target from its replicas. Call it after anything was observed there.
+ * While a run is storing a new replica, the age is left to `reviewAll`: the run may resolve it, or will supply the cause.
+ */
+export function reviewTarget(autopilot: Autopilot, target: Target): void {
+  review(autopilot, target, () => !autopilot.state.isRunning(target.name))
+}
+
+function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
+  const scope = scopeOf(target, REPLICA_FINDINGS)
+  autopilot.state.transaction(() => {
+    const drafts = target.service.backup ? replicaFindings(autopilot, target) : []
+    const due = drafts.filter(
+      ({kind}) => kind !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
+    )
+    reportFindings(autopilot, scope, due)
+  })
+}
+
+function isAgeReported({catalog}: Autopilot, target: Target): boolean {
+  const scope = scopeOf(target, [])
+  return catalog
+    .findings(scope.service)
+    .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
+}
+
+/** Reviews everything that changes with time alone, or concerns several targets: ages, expiring holds and shared disks. */
+export function reviewAll(autopilot: Autopilot): void {
+  const {settings, state} = autopilot
+  state.transaction(() => {
+    const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+    for (const target of targets) review(autopilot, target, () => true)
+    reviewDisks(autopilot)
+    expireHolds(autopilot)
+  })
+}
+
+/**
+ * Returns the finding with an ID.
+ * Fails with `not-found` for an unknown ID, and with `refused` for a finding that only a new backup can resolve.
+ */
+export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<Finding, Failure> {
+  const finding = catalog.findings().find((candidate) => candidate.id === id)
+  if (finding === undefined) {
+    const ids = catalog.openFindings().map((open) => open.id)
+    return fail('not-found', `finding "${id}" not found`, {
+      hint: didYouMean(id, ids) || 'To list the open findings: homelab autopilot status',
+    })
+  }
+
+  return canAcknowledge(finding)
+    ? ok(finding)
+    : fail('refused', `finding ${id} cannot be acknowledged: ${finding.message}`, {
+        hint: `${finding.nextStep}. To allow older backups, set max_age in the config file`,
+      })
+}
+
+/** Closes a finding and releases its holds. Retention applies to the released backups after the next backup. */
+export function acknowledge(autopilot: Autopilot, finding: Finding): void {
+  const {catalog, settings, state, timing} = autopilot
+  state.transaction(() => {
+    catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
+    autopilot.part(Outbox).dismiss(subjectOf(finding))
+
+    // The acknowledgement covers these replicas only. Further damage opens a new finding.
+    const service = settings.services.find(({name}) => name === finding.service)
+    const targets = service === undefined ? [] : targetsOf(settings, service)
+    const target = targets.find((candidate) => scopeOf(candidate, []).destination === finding.destination)
+    if (target === undefined) return
+    for (const replica of catalog.replicas(target)) {
+      const {condition} = assess(replica)
+      if (condition === 'missing' && finding.kind === 'history-deleted') catalog.forget(target, replica.receipt.id)
+      if (condition === 'damaged' && finding.kind === 'replica-damaged')
+        catalog.save(target, {...replica, isAcknowledged: true})
+    }
+
+    reviewTarget(autopilot, target)
+  })
+}
+
+/** Acknowledges the open findings of a target, for `--accept-changes`. */
+export function acknowledgeReported(autopilot: Autopilot, target: Target): void {
+  const {destination, service} = scopeOf(target, [])
+  for (const finding of autopilot.catalog.openFindings(service))
+    if (finding.destination === destination && canAcknowledge(finding)) acknowledge(autopilot, finding)
+}
+
+function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
+  const {destination, service} = target
+  const noun = destination.isPrimary ? 'backup' : 'copy'
+  const where = destination.isPrimary ? '' : ` in ${destination.name}`
+  const replicas = autopilot.catalog.replicas(target).map((replica) => ({...replica, ...assess(replica)}))
+  const damaged = replicas.filter(({condition, isAcknowledged}) => condition === 'damaged' && !isAcknowledged)
+  const missing = replicas.filter(({condition}) => condition === 'missing')
+  const drafts: FindingDraft[] = []
+
+  if (damaged[0] !== undefined) {
+    const count = damaged.length === 1 ? `damaged ${noun}` : `${damaged.length} damaged ${plural(noun)}`
+    // Storing the data again cannot repair an older replica, so only an acknowledgement closes this finding.
+    const isSuperseded = replicas[0]?.condition === 'intact'
+    drafts.push({
+      kind: 'replica-damaged',
+      subject: '',
+      severity: 'problem',
+      message: `${count}${where}: ${damaged[0].reason}`,
+      nextStep: isSuperseded
+        ? `The newest ${noun} is intact. Check the disk for errors`
+        : `Check the disk, then store the data again: ${storeCommand(target)}`,
+    })
+  }
+
+  if (missing.length > 0) {
+    const count = missing.length === 1 ? `1 ${noun}` : `${missing.length} ${plural(noun)}`
+    drafts.push({
+      kind: 'history-deleted',
+      subject: '',
+      severity: 'problem',
+      message: `someone else deleted ${count}${where} that the retention policy keeps`,
+      nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
+    })
+  }
+
+  return [...drafts, ...overdueFinding(autopilot, target, drafts.length > 0)]
+}
+
+function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: boolean): FindingDraft[] {
+  const {catalog, settings, state, timing} = autopilot
+  const {destination, name, service} = target
+  const now = timing.now()
+  const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
+  // An empty new disk gets time for its first replica, but does not resolve the finding of the previous disk.
+  const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
+  if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
+  if (!destination.isPrimary) {
+    // If there is nothing new to copy, the backups are the problem.
+    const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
+    if (original === undefined || original.run === newest?.run) return []
+  }
+
+  const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
+  const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
+  // That nobody has checked the newest replica recently does not explain its age.
+  const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
+  const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
+  const age = newest
+    ? `the last ${what} is from ${momentsIn(settings.timeZone)(newest.time)}`
+    : `there is no ${what} yet`
+  return [
+    {
+      kind: 'backup-too-old',
+      subject: '',
+      severity: 'problem',
+      message: cause === undefined ? age : `${age}: ${String(cause)}`,
+      nextStep: destination.isSynced
+        ? 'Check the sync job on its backup server'
+        : `To try now: ${storeCommand(target)}`,
+    },
+  ]
+}
+
+/**
+ * Returns the targets whose recorded device number is also that of another destination, unless that is reported already.
+ * Rotated disks get the same number in turn, so only a new scan shows whether they share a disk.
+ */
+export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  const reported = new Set(catalog.findings(ALL_SERVICES).map(({destination}) => destination))
+  const unreported = targets.filter(({destination}) => !reported.has(destination.name))
+  const byDevice = new Map<number, Target[]>()
+  for (const target of unreported) {
+    const {device} = catalog.scan(target) ?? {}
+    if (device !== undefined) byDevice.set(device, [...(byDevice.get(device) ?? []), target])
+  }
+
+  return [...byDevice.values()]
+    .filter((group) => new Set(group.map(({destination}) => destination.name)).size > 1)
+    .flat()
+}
+
+/** A disk that is not mounted leaves an empty folder on another disk, and copies in that folder protect against much less. */
+function reviewDisks(autopilot: Autopilot): void {
+  const {catalog, settings} = autopilot
+  const devices = new Map<string, number>()
+  for (const target of settings.services.flatMap((service) => targetsOf(settings, service))) {
+    const {device} = catalog.scan(target) ?? {}
+    if (device !== undefined) devices.set(target.destination.isPrimary ? '' : target.destination.name, device)
+  }
+
+  const disks = new Map([[fs.statSync('/').dev, 'the system disk']])
+  const primary = devices.get('')
+  if (primary !== undefined) disks.set(primary, 'the same disk as the backups')
+  for (const {name} of settings.copies) {
+    const device = devices.get(name)
+    if (device === undefined) continue
+    const shared = disks.get(device)
+    if (shared === undefined) disks.set(device, `the same disk as ${name}`)
+    const draft: FindingDraft = {
+      kind: 'shared-disk',
+      subject: '',
+      severity: 'notice',
+      message: `the copies in ${name} are on ${shared}, and would be lost with it`,
+      nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
+    }
+    reportFindings(autopilot, {service: ALL_SERVICES, destination: name}, shared === undefined ? [] : [draft])
+  }
+}
+
+function expireHolds(autopilot: Autopilot): void {
+  const {catalog, settings, timing} = autopilot
+  const now = timing.now()
+  for (const finding of catalog.openFindings()) {
+    const expiry = holdExpiry(finding, now)
+    // Nothing deletes the backups of a service that is no longer backed up.
+    const isPruned = settings.services.some(({backup, name}) => backup && name === finding.service)
+    if (expiry === undefined || !isPruned) continue
+    if (expiry <= now) acknowledge(autopilot, finding)
+    else if (isReminderDue(finding, now)) {
+      catalog.saveFinding({...finding, remindedAt: now})
+      const held = counted(finding.holds?.length ?? 0, 'held backup')
+      const message = `${held} will expire on ${momentsIn(settings.timeZone)(expiry)}: ${finding.message}`
+      alert(autopilot, {...finding, message}, 'held backup expires soon')
+    }
+  }
+}
+
+function alert(autopilot: Autopilot, finding: Finding, title = titleOf(finding)): void {
+  const text = [finding.message, ...adviceFor(finding)].join('\n')
+  autopilot.part(Outbox).queue(eventOf(finding), nameOf(finding), text, {...subjectOf(finding), title})
+}
+
+function titleOf({destination, kind}: Finding): string {
+  return TITLES[kind](destination === undefined ? 'backup' : 'copy')
+}
+
+function eventOf({kind, severity}: Finding): NotificationEvent {
+  if (kind === 'backup-too-old') return 'backup_stale'
+  if (kind === 'prune-failed') return 'copies_kept'
+  return severity === 'problem' ? 'backup_failed' : 'backup_notice'
+}
+
+function nameOf({destination, service}: Finding): string {
+  return [service, destination].filter(Boolean).join('@')
+}
+
+/** Service names have no `#`, so a finding never shares its subject with the backup runs of a service. */
+function subjectOf({id}: Finding) {
+  return {topic: 'backup', id: `#${id}`} as const
+}
+
+/** Returns the command that stores a new replica at a target. */
+export function storeCommand({destination, service}: Target): string {
+  return destination.isPrimary
+    ? `homelab autopilot backup run ${service.name}`
+    : `homelab autopilot backup copy ${service.name} --to ${destination.name}`
+}
+
+function plural(noun: 'backup' | 'copy'): string {
+  return noun === 'copy' ? 'copies' : 'backups'
+}

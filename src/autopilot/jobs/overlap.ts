@@ -1,0 +1,19 @@
+import {isWithin} from '../programs/compose-project.js'
+import {addressOf} from '../programs/program.js'
+import type {ServiceSettings} from '../settings/settings.js'
+
+/** Returns the other services that share files with this one. Only the paths in the config file are compared. */
+export function sharingFiles(service: ServiceSettings, services: readonly ServiceSettings[]): ServiceSettings[] {
+  return services.filter(
+    (other) =>
+      other.name !== service.name && addressOf(other.host) === addressOf(service.host) && overlap(service, other),
+  )
+}
+
+function overlap(first: ServiceSettings, second: ServiceSettings): boolean {
+  return foldersOf(first).some((a) => foldersOf(second).some((b) => isWithin(a, b) || isWithin(b, a)))
+}
+
+function foldersOf({compose, paths, restorePaths = []}: ServiceSettings): readonly string[] {
+  return [...paths, ...restorePaths, ...(compose === undefined ? [] : [compose])]
+}

@@ -1,0 +1,230 @@
+import {ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {Receipt, Replica} from '../catalog/records.js'
+import {assess, isUsable} from '../catalog/verdict.js'
+import {failureText, Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
+import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import type {Step} from '../state/state.js'
+import type {ServiceResult} from './backup.js'
+import {openBackup} from './backups.js'
+import {reviewTarget} from './findings.js'
+import {scanTarget} from './scan.js'
+import {readReplica, refreshTargets, scrubTarget} from './scrub.js'
+import {maintain, recordStored, storeReplica} from './store.js'
+
+export interface CopyResult {
+  readonly service: string
+  /** Name of the destination. */
+  readonly place: string
+  readonly backup: string
+  readonly time: string
+  readonly sizeBytes: number
+  /** False if the newest backup was there already. */
+  readonly isNew: boolean
+  readonly deleted: readonly string[]
+  readonly warnings?: readonly string[]
+}
+
+/** Runs that copy the newest backups to the other destinations. */
+export class CopyRuns extends Runs<Target, CopyResult, RunOptions> {
+  protected readonly kind = 'copy'
+
+  /** Copies the backups of a run to the destinations without their own schedule, and adds that to the results. */
+  async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<RunResult<ServiceResult>> {
+    const {autopilot} = this
+    const names = new Set(results.map(({target}) => target))
+    const due = this.due().filter(
+      ({destination, service}) => destination.schedule === undefined && names.has(service.name),
+    )
+    const copied = due.length === 0 ? [] : (await this.start(due, options)).results
+    await refreshTargets(
+      autopilot,
+      allCopyTargets(autopilot).filter(({destination}) => destination.isSynced),
+    )
+
+    const withCopies = results.map((result) => {
+      const own = copied.filter(({target}) => target.startsWith(`${result.target}@`))
+      if (!result.ok || own.length === 0) return result
+      const copies = own.flatMap((copy) => (copy.ok ? copy.value.place : []))
+      const copyWarnings = own.flatMap((copy) =>
+        copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
+      )
+      const warnings = [...(result.value.warnings ?? []), ...copyWarnings]
+      return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
+    })
+    return {run, results: withCopies}
+  }
+
+  /**
+   * Returns the targets that lack the newest backup, and whose scheduled time has come.
+   * @param pauseMs time to wait after a failed attempt
+   */
+  due(pauseMs = 0): Target[] {
+    const {autopilot} = this
+    const {catalog, settings, state, timing} = autopilot
+    const now = timing.now()
+    return allCopyTargets(autopilot).filter((target) => {
+      const {isSynced, schedule} = target.destination
+      const backup = backupToCopy(autopilot, primaryTarget(settings, target.service))
+      const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'intact')
+      if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
+      const last = state.lastStep(target.name, 'copy')
+      if (last?.startedAt === undefined) return true
+      // Each attempt reads what is damaged, and in the cloud that is the whole repository.
+      const isCostly = pauseMs > 0 && last.result?.['kind'] === 'check-failed'
+      if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
+      const next =
+        schedule === undefined ? undefined : nextScheduled(schedule, last.startedAt / 1000, settings.timeZone)
+      return next === undefined || next * 1000 <= now
+    })
+  }
+
+  /** Returns a sentence for each destination that is connected but behind, such as a USB disk that was just plugged in. */
+  reminders(targets: readonly Target[]): string[] {
+    const {catalog, state} = this.autopilot
+    const behind = this.due().filter(
+      (target) =>
+        targets.some(({name}) => name === target.name) &&
+        !catalog.scan(target)?.failure &&
+        !state.isRunning(target.name),
+    )
+    return [...new Set(behind.map(({destination}) => destination.name))].map((name) => {
+      const services = behind.flatMap(({destination, service}) => (destination.name === name ? service.name : []))
+      return `${name} lacks the newest backup of ${services.join(', ')}; to copy it: homelab autopilot backup copy --to ${name}`
+    })
+  }
+
+  protected targets(names: readonly string[]): Result<readonly Target[], Failure> {
+    const found = allCopyTargets(this.autopilot).filter(({name}) => names.includes(name))
+    const removed = names.find((name) => !found.some((target) => target.name === name))
+    return removed === undefined
+      ? ok(found)
+      : fail('not-found', `copy ${removed} of this run is not in ${this.autopilot.settings.file}`, {
+          hint: 'Add it again, or start a new run',
+        })
+  }
+
+  /** A failed copy is retried, and reported by its age. Only data that arrived damaged is reported at once, unless a finding has. */
+  protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
+    if (result.isOk() || result.error.kind !== 'check-failed') return undefined
+    const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
+    const isReported = findings.some(({kind}) => kind === 'replica-damaged')
+    return isReported ? undefined : {event: 'backup_failed', text: failureText(result.error)}
+  }
+
+  protected async work(
+    run: string,
+    target: Target,
+    _options: RunOptions,
+    before: Step,
+  ): Promise<Result<CopyResult, Failure>> {
+    const {autopilot} = this
+    const {destination, name, service} = target
+    if (destination.isSynced)
+      return fail('not-supported', `${destination.name} gets its copies from a sync job on its backup server`)
+    const last = autopilot.state.lastStep(name, 'copy', run)
+    const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
+
+    return safeTry(async function* () {
+      const primary = primaryTarget(autopilot.settings, service)
+      yield* scanTarget(autopilot, primary)
+      const original = backupToCopy(autopilot, primary)
+      if (original === undefined) {
+        const hint = `To make one: homelab autopilot backup run ${service.name}`
+        return fail('not-found', `no verified backup of ${service.name} found`, {hint})
+      }
+
+      const {isNew, receipt} = yield* ensureCopy(autopilot, target, original, isResumed)
+      const {deleted, warnings} = await maintain(autopilot, target, receipt)
+      return ok({
+        service: service.name,
+        place: destination.name,
+        backup: receipt.id,
+        time: new Date(receipt.time).toISOString(),
+        sizeBytes: receipt.sizeBytes,
+        isNew,
+        deleted,
+        ...(warnings.length > 0 && {warnings}),
+      })
+    })
+  }
+}
+
+/** Returns the targets that receive copies now. */
+export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[] {
+  const services = settings.services.filter(({backup}) => backup)
+  return copyTargets(settings, services)
+}
+
+/**
+ * Fails with `not-supported` if a target accepts no form in which the primary destination offers its backups.
+ * @param original the backup to copy; by default, the next one
+ */
+export function checkCopyable({drivers, settings}: Autopilot, target: Target, original?: Receipt): Async<void> {
+  return safeTry(async function* () {
+    const primary = yield* drivers.destination(primaryTarget(settings, target.service))
+    const {accepts} = yield* drivers.destination(target)
+    return primary.checkCopyable?.(accepts, original) ?? ok()
+  })
+}
+
+/**
+ * Returns the newest usable backup that the autopilot has inspected, or else the newest usable one. A copy gets our signature, and
+ * anyone who can write to a Proxmox storage can add a backup with our mark.
+ */
+function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
+  const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
+  return usable.find(({findings}) => findings !== undefined) ?? usable[0]
+}
+
+/** Makes sure that a target has an intact replica of a backup. */
+function ensureCopy(
+  autopilot: Autopilot,
+  target: Target,
+  original: Receipt,
+  isResumed: boolean,
+): Async<{readonly receipt: Receipt; readonly isNew: boolean}> {
+  const {catalog, state} = autopilot
+  return safeTry(async function* () {
+    const {destination} = yield* scanTarget(autopilot, target)
+    const ofBackup = (): Replica[] =>
+      catalog
+        .replicas(target)
+        .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
+    // The daily reads come first, so that a copy is not reported as present and then found damaged by the same run.
+    if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
+      yield* scrubTarget(autopilot, target, destination)
+    const present = ofBackup()
+    const existing = present.find((replica) => isUsable(assess(replica))) ?? present[0]
+    if (existing !== undefined) {
+      const {receipt} = existing
+      if (assess(existing).condition === 'intact') return ok({receipt, isNew: false})
+      const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
+      if (damage === undefined) return ok({receipt, isNew: true})
+    }
+
+    yield* checkCopyable(autopilot, target, original)
+    const payload = yield* openBackup(autopilot, target.service, original)
+    const description = payload.describeOriginal === undefined ? {} : yield* payload.describeOriginal()
+    const {baselines, components, computer, configFile, findings, host, run, time, warnings} = original
+    const label = {run, time, ...defined({computer, configFile, host})}
+    const options = {isResumed, original: {...original, ...description}, ...defined({replaces: existing?.receipt})}
+    const summary = defined({baselines, components, findings, warnings})
+    const {stored} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>
+      upload
+        .write(payload)
+        .andThen(() => upload.commit(summary))
+        .map((listed) => ({stored: listed})),
+    )
+    state.transaction(() => {
+      recordStored(autopilot, target, stored)
+      reviewTarget(autopilot, target)
+    })
+    return ok({receipt: stored.receipt, isNew: true})
+  })
+}

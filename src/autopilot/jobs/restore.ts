@@ -1,0 +1,165 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import type {
+  Restored,
+  RestoreFailure,
+  RestorePlan,
+  RestoreProgress,
+  RestoreRequest,
+  RestoreTarget,
+} from '../catalog/restorer.js'
+import type {Backup} from '../catalog/selection.js'
+import {ServiceRuns, type RunOptions} from '../runs/service-runs.js'
+import type {Outcome} from '../settings/run.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import type {Step} from '../state/state.js'
+import {openBackup} from './backups.js'
+import {sharingFiles} from './overlap.js'
+
+/** What to restore, and where. It is recorded before anything changes, so that an interrupted restore can be resumed. */
+export interface RestoreOrder extends RestoreTarget {
+  readonly from: Backup
+}
+
+/** An order as its step stores it. Earlier versions recorded the same fields. */
+interface RecordedOrder extends RestoreOrder, RestoreProgress {
+  /** Absent before the first attempt. True if an attempt may have overwritten part of the original. */
+  readonly hasBegun?: boolean
+}
+
+/** Runs that restore services. An interrupted restore can be resumed. */
+export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
+  protected readonly kind = 'restore'
+
+  /**
+   * Checks a restore and describes it, without changing anything.
+   * @param isNamed true if the user chose exactly this backup
+   */
+  preview(service: ServiceSettings, order: RestoreOrder, isNamed: boolean): Async<RestorePlan> {
+    const isResumed = this.begun(service, order) !== undefined
+    return this.autopilot.drivers.source(service).planRestore(this.request(service, order, {isNamed, isResumed}))
+  }
+
+  /** Records and performs a restore that `preview` has accepted. Fails with a `RestoreFailure`. */
+  async restore(service: ServiceSettings, order: RestoreOrder): Promise<Result<Restored, Failure>> {
+    const {signal} = this.autopilot
+    const {results} = await this.carryOut(this.order(service, order), [service], {parallel: 1, signal})
+    const done = results[0]!
+    return done.ok ? ok(done.value) : err(done.error)
+  }
+
+  /** Returns the run of the same restore, if it was started and has not finished. */
+  begun(service: ServiceSettings, order: RestoreOrder): string | undefined {
+    return this.unfinished(service).find((open) => isSame(open.order, order))?.run
+  }
+
+  /** Records a restore and returns its run. If the same restore was interrupted before, returns that run instead. */
+  order(service: ServiceSettings, order: RestoreOrder): string {
+    const {state} = this.autopilot
+    return state.transaction(() => {
+      const same = this.begun(service, order)
+      if (same !== undefined) return same
+      const run = this.plan([service])
+      // An interrupted restore of another backup has stopped the guest, which must still be started again in the end.
+      const replaced = order.inPlace ? this.unfinished(service) : []
+      const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
+      const before = inherited && {...inherited, isPartial: true}
+      state.setProgress(run, service.name, defined({...order, from: withoutSummary(order.from), before}))
+      return run
+    })
+  }
+
+  protected notice(): undefined {
+    return undefined
+  }
+
+  protected override outcomeOf(failed: RestoreFailure): Outcome {
+    return failed.isPartial === true ? 'unknown' : super.outcomeOf(failed)
+  }
+
+  /** Keeps the message of the source, which describes what the interruption has left behind. */
+  protected override interrupted(_name: string, failed: Failure): Failure {
+    return {...failed, kind: 'interrupted'}
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    {isScheduled = false}: RunOptions,
+    {result, upid}: Step,
+  ): Promise<Result<Restored, RestoreFailure>> {
+    const {drivers, state} = this.autopilot
+    const order = result as unknown as RecordedOrder
+    const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
+    const idle = order.inPlace ? this.checkIdle(service) : ok()
+    let recorded = order
+    const record = (progress: Partial<RecordedOrder>): void => {
+      recorded = {...recorded, ...progress}
+      state.setProgress(run, service.name, recorded)
+    }
+
+    const restored = await safeTry(async function* () {
+      yield* idle
+      record({hasBegun: order.inPlace})
+      const done = yield* drivers.source(service).restore(request, {
+        isScheduled,
+        progress: defined({before: order.before, staged: order.staged, task: upid}),
+        onProgress: record,
+        onTask: (task) => state.setTask(run, service.name, task),
+      })
+      if (order.inPlace) state.closeRestores(service.name, run)
+      return ok(done)
+    })
+    // An earlier attempt may have left the original half restored, even if this attempt has changed nothing.
+    return restored.mapErr((failed) => (order.hasBegun === true ? {isPartial: true, ...failed} : failed))
+  }
+
+  private request(
+    service: ServiceSettings,
+    {as, from: backup, inPlace, target}: RestoreOrder,
+    flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
+  ): RestoreRequest {
+    const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
+    return {backup, open, inPlace, ...defined({as, target}), ...flags}
+  }
+
+  private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
+    const steps = this.autopilot.state.openRestores(name)
+    return steps.map(({result, run}) => ({run, order: result as unknown as RecordedOrder}))
+  }
+
+  /** Fails with `locked` if another service with the same files is being backed up or restored. */
+  private checkIdle(service: ServiceSettings): Result<void, Failure> {
+    const {settings, state} = this.autopilot
+    const busy = state.busy()
+    for (const {name} of sharingFiles(service, settings.services)) {
+      const [run] = state.runs(1, busy.get(name) ?? '')
+      if (run?.kind === 'backup' || run?.kind === 'restore') {
+        return fail('locked', `a ${run.kind} of ${name}, which has the same files, is in progress`, {
+          hint: `To see it: homelab autopilot runs ${run.id}`,
+        })
+      }
+    }
+
+    return ok()
+  }
+}
+
+/** Drops the fields that a restore does not need. They can be large, and `autopilot runs` shows the recorded order. */
+function withoutSummary(backup: Backup): Backup {
+  const {
+    baselines: _baselines,
+    components: _components,
+    findings: _findings,
+    notes: _notes,
+    warnings: _warnings,
+    ...needed
+  } = backup
+  return needed
+}
+
+function isSame(a: RestoreOrder, b: RestoreOrder): boolean {
+  return a.from.id === b.from.id && a.inPlace === b.inPlace && a.target === b.target && a.as === b.as
+}

@@ -1,0 +1,234 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Destination, Listed, Listing} from '../catalog/destination.js'
+import type {Async} from '../catalog/payload.js'
+import type {Measurement, Observation, Receipt, Replica} from '../catalog/records.js'
+import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
+import {foreignBackup, type Backup} from '../catalog/selection.js'
+import {assess} from '../catalog/verdict.js'
+import {addressOf} from '../programs/program.js'
+import {isAway} from '../settings/run.js'
+import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../settings/target.js'
+import {applyFindings, reviewTarget} from './findings.js'
+
+/** Maximum length of a Linux host name. Anyone may have written the name in a foreign backup. */
+const MAX_NAME_LENGTH = 64
+
+export interface Scanned {
+  readonly destination: Destination
+  /** The backups there that belong to another machine, config file or guest. */
+  readonly foreign: readonly Backup[]
+}
+
+/**
+ * Lists a target, and records in the catalog what has appeared, changed or disappeared. A failure is recorded too.
+ * Fails with `config-invalid` if the destination is only another address of an earlier destination of the service.
+ */
+export function scanTarget(autopilot: Autopilot, target: Target, withOthers = false): Async<Scanned> {
+  const {catalog, drivers, signal, state} = autopilot
+  // Another process may store a replica while the listing is under way. That one is not missing.
+  const before = catalog.replicas(target)
+  const known = before.map(({receipt}) => receipt)
+  return safeTry(async function* () {
+    const destination = yield* drivers.destination(target)
+    const listing = yield* destination.list({known, withOthers})
+    yield* checkDistinct(autopilot, target, listing)
+    const foreign = state.transaction(() =>
+      recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
+    )
+    return ok({destination, foreign})
+  }).orTee((failed) => {
+    if (signal.aborted) return
+    const isShared = isSharedDestination(failed)
+    catalog.recordScan(target, {message: failed.message, isOffline: isAway(failed), ...(isShared && {isShared})})
+  })
+}
+
+/** True if this installation is responsible for deleting a replica. Another one may back up the same guest to the same storage. */
+export function isManaged({settings, state}: Autopilot, {computer, configFile, run}: Receipt): boolean {
+  return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
+}
+
+export function measurementOf({fingerprint, receipt}: Listed): Measurement {
+  return {sizeBytes: receipt.sizeBytes, checksum: receipt.checksum, fingerprint}
+}
+
+/** Otherwise each backup would count twice, and the retention policy of the copies would delete the originals. */
+function checkDistinct({catalog, settings}: Autopilot, target: Target, {replicas}: Listing): Result<void, Failure> {
+  const objects = new Set(replicas.flatMap(({objectId, origin}) => (origin === undefined ? (objectId ?? []) : [])))
+  const same = targetsBefore(settings, target).find((other) =>
+    catalog.replicas(other).some(({objectId = ''}) => objects.has(objectId)),
+  )
+  return same === undefined ? ok() : err(sharedDestination(target, same))
+}
+
+function recordListing(autopilot: Autopilot, target: Target, listing: Listing, before: readonly Receipt[]): Backup[] {
+  const {catalog, settings} = autopilot
+  catalog.recordScan(target, listing)
+  const known = new Map(catalog.replicas(target).map((replica) => [replica.receipt.id, replica]))
+  const ofService = targetsOf(settings, target.service).flatMap((other) => catalog.replicas(other))
+  const receipts = ofService.map(({receipt}) => receipt)
+  const foreign: Backup[] = []
+  const adopted: Receipt[] = []
+
+  for (const listed of listing.replicas) {
+    const replica = known.get(listed.receipt.id)
+    const origin = replica === undefined ? originOf(autopilot, target, listed, receipts) : undefined
+    if (origin !== undefined) foreign.push(foreignBackup(target.service.name, listed, origin))
+    else recordListed(autopilot, target, listed, replica)
+    if (origin === undefined && replica === undefined && listed.damage === undefined) adopted.push(listed.receipt)
+  }
+
+  const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
+  const gone = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
+  recordGone(autopilot, target, gone, listing.prunesItself === true)
+  recoverRecords(autopilot, target, adopted, receipts)
+  reviewTarget(autopilot, target)
+  return foreign
+}
+
+/**
+ * Corrects a listing for the replicas that another process has pruned, protected or released while it was under way.
+ * @param before the catalog's replicas from before the listing
+ * @param after the catalog's replicas now
+ */
+function withLaterChanges(listing: Listing, before: readonly Replica[], after: readonly Replica[]): Listing {
+  const byId = (replicas: readonly Replica[]) => new Map(replicas.map((replica) => [replica.receipt.id, replica]))
+  const [earlier, later] = [byId(before), byId(after)]
+  const replicas = listing.replicas.flatMap((listed): Listed[] => {
+    const [old, current] = [earlier.get(listed.receipt.id), later.get(listed.receipt.id)]
+    if (old === undefined || (current !== undefined && current.protection === old.protection)) return [listed]
+    if (current === undefined) return []
+    const {isProtected: _isProtected, ...unprotected} = listed
+    return [current.protection === undefined ? unprotected : {...unprotected, isProtected: true}]
+  })
+  return {...listing, replicas}
+}
+
+function recordListed({catalog, timing}: Autopilot, target: Target, listed: Listed, known: Replica | undefined): void {
+  const {damage, isProtected, isVerified, objectId, receipt} = listed
+  const at = timing.now()
+  const protection = isProtected ? (known?.protection ?? 'user') : undefined
+  const replica: Replica = {receipt, observations: [], ...known, objectId, protection}
+  const seen: Observation[] = [{kind: 'listed', at, ...measurementOf(listed), damage}]
+  const after = (): ReturnType<typeof assess> =>
+    assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
+  if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
+
+  // An unchanged replica causes no write: the scan itself is the record that it was seen.
+  const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
+  const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
+  const isUnchanged =
+    isSameListing && seen.length === 1 && known?.objectId === objectId && known?.protection === protection
+  const isNewDamage = known !== undefined && damage !== undefined && assess(known).condition !== 'damaged'
+  if (!isUnchanged || isNewDamage) catalog.save(target, replica, ...seen)
+}
+
+/** Forgets the replicas whose deletion is expected. The others stay in the catalog as missing, until that is acknowledged. */
+function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica[], prunesItself: boolean): void {
+  const {catalog, settings, timing} = autopilot
+  const {destination, service} = target
+  const newlyGone = gone.filter((replica) => assess(replica).condition !== 'missing')
+  if (newlyGone.length === 0) return
+  const now = timing.now()
+  const replicas = catalog.replicas(target)
+  const remaining = replicas.filter(({receipt}) => !gone.some((replica) => replica.receipt.id === receipt.id))
+  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
+  const holds = catalog.holds(service.name)
+  const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
+  // A storage's own retention skips protected backups, so it cannot have deleted these.
+  const protectedIds = holds
+    .flatMap((hold) => heldReplicas(replicas, hold))
+    .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
+
+  for (const replica of newlyGone) {
+    const {receipt} = replica
+    const isPrunedElsewhere = prunesItself || !destination.prune || !isManaged(autopilot, receipt)
+    const isExpired = isPrunedElsewhere
+      ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
+      : expired.includes(receipt.id)
+    const {condition} = assess(replica)
+    // The damage of a held backup is the only sign that its finding has nothing left to restore.
+    const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
+    const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
+    const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
+    if (isExpired || isWorthless || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
+    else catalog.save(target, replica, {kind: 'missing', at: now})
+  }
+}
+
+/** Returns whose replica this is; undefined if it belongs to this service. */
+function originOf(
+  {settings, state}: Autopilot,
+  {service}: Target,
+  listed: Listed,
+  own: readonly Receipt[],
+): string | undefined {
+  const {computer, host} = listed.receipt
+  if (listed.origin !== undefined) return listed.origin
+  if (host !== undefined && host !== addressOf(service.host)) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
+  if (!listed.isAuthentic) {
+    const isNamed = computer !== undefined && computer !== os.hostname()
+    return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
+  }
+
+  // The backup of a guest names only its run.
+  const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
+  const configFile = fileOf(listed.receipt)
+  if (configFile === undefined || configFile === settings.file) return undefined
+  // A config file that was moved, or lost with its machine, no longer exists. Its successor has no backups of its own at first.
+  const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
+  return isPredecessor && !fs.existsSync(configFile) ? undefined : 'another autopilot file'
+}
+
+/**
+ * Takes findings and holds from the receipts if the catalog lacks them, because the state database was lost or a run was killed.
+ * @param adopted the receipts that a listing has just added to the catalog
+ * @param known the receipts of the service that the catalog had before
+ */
+function recoverRecords(
+  autopilot: Autopilot,
+  target: Target,
+  adopted: readonly Receipt[],
+  known: readonly Receipt[],
+): void {
+  const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
+  // A Proxmox storage does not store summaries, so the copy of a known backup may have more to say.
+  const summarized = known.filter(({components}) => components !== undefined)
+  const latest = newestOf(summarized)
+  if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
+    recoverHolds(autopilot, target, latest)
+
+  const newest = newestOf(adopted)
+  if (newest === undefined || summarized.some(({run}) => run === newest.run)) return
+  if (latest === undefined || latest.time <= newest.time) recoverHolds(autopilot, target, newest)
+  else recoverGap(autopilot, target, newest)
+}
+
+function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], findings = []}: Receipt): void {
+  const {catalog} = autopilot
+  const recorded = new Set(catalog.findings(service.name).map(({id}) => id))
+  const opened = findings.filter(({id}) => !recorded.has(id)).map((finding) => ({...finding, service: service.name}))
+  applyFindings(autopilot, {current: opened, opened, resolved: []})
+  const history = catalog.history(service.name)
+  const known = (history?.baselines ?? []).filter(({run}) => !baselines.some((baseline) => baseline.run === run))
+  catalog.saveHistory(service.name, {...history, baselines: [...known, ...baselines]})
+}
+
+/**
+ * A backup that was offline when the state database was rebuilt may be the last one with the data. It becomes a baseline, so
+ * that retention keeps it until the next backup was compared with it.
+ */
+function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
+  const {catalog} = autopilot
+  const {baselines = [], run, time} = receipt
+  const history = catalog.history(target.service.name)
+  const gap = history?.gap
+  if (history === undefined || gap === undefined || time <= gap.after || time >= gap.before) return
+  catalog.saveHistory(target.service.name, {...history, gap: {...gap, after: time}})
+  recoverHolds(autopilot, target, {...receipt, baselines: [...baselines, {run, time}]})
+}

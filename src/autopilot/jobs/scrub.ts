@@ -1,0 +1,145 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import {fanOut} from '../../services/operation/fan-out.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Destination} from '../catalog/destination.js'
+import type {Async} from '../catalog/payload.js'
+import type {Receipt} from '../catalog/records.js'
+import {UNSIGNED, type Backup} from '../catalog/selection.js'
+import {assess} from '../catalog/verdict.js'
+import type {Target} from '../settings/target.js'
+import {formerAddressHint} from './backups.js'
+import {reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
+import {scanTarget} from './scan.js'
+
+/** Every replica is read again within this number of days. */
+const CYCLE_DAYS = 28
+/** A little less than a day, so that a nightly run that starts a minute early does not skip its reads. */
+const DAILY_MS = 22 * 3_600_000
+const PARALLEL_SCANS = 4
+/** How much `status` reads while someone waits: about two minutes on a hard disk. */
+export const INTERACTIVE_BYTES = 2e10
+
+/**
+ * Scans targets, reads what needs to be read, and reviews the findings. Failures are recorded in the catalog.
+ * @param budgetBytes the most to read in total. With a budget, the daily rereads are left to the next backup or the daemon.
+ */
+export async function refreshTargets(
+  autopilot: Autopilot,
+  targets: readonly Target[],
+  budgetBytes = Infinity,
+): Promise<void> {
+  const {signal, state} = autopilot
+  const refresh = (target: Target) =>
+    scanTarget(autopilot, target).andThen(({destination}) =>
+      // A run may be deleting replicas, which a read would mistake for damage.
+      state.isRunning(target.name) ? ok() : scrubTarget(autopilot, target, destination, budgetBytes / targets.length),
+    )
+  // The primary destination comes first, because a copy's destination is compared with it.
+  for (const isPrimary of [true, undefined]) {
+    const group = targets.filter(({destination}) => destination.isPrimary === isPrimary)
+    await fanOut(group, ({name}) => name, refresh, {parallel: PARALLEL_SCANS, signal})
+  }
+
+  const unconfirmed = targetsOnSameDevice(autopilot).filter(({name}) => !targets.some((target) => target.name === name))
+  for (const target of unconfirmed) await scanTarget(autopilot, target)
+  if (!signal.aborted) reviewAll(autopilot)
+}
+
+/** Reads the replicas that have changed, the newest one if it was never read, and once a day those that were read longest ago. */
+export function scrubTarget(
+  autopilot: Autopilot,
+  target: Target,
+  destination: Destination,
+  budgetBytes = Infinity,
+): Async<void> {
+  const {catalog, timing} = autopilot
+  const replicas = catalog
+    .replicas(target)
+    .map((replica) => ({...replica, ...assess(replica)}))
+    .filter(({condition}) => condition !== 'missing')
+  const urgent = replicas.filter(
+    ({condition, needsRead}, index) => needsRead && (condition !== 'unread' || index === 0),
+  )
+
+  const share = Math.ceil(replicas.length / CYCLE_DAYS)
+  const isRecent = ({readAt}: {readonly readAt: number}): boolean => Math.abs(timing.now() - readAt) < DAILY_MS
+  const rereadToday = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
+  const daily = replicas
+    .filter((replica) => !isRecent(replica))
+    .sort((a, b) => a.readAt - b.readAt)
+    .slice(0, budgetBytes === Infinity ? Math.max(0, share - rereadToday.length) : 0)
+
+  return safeTry(async function* () {
+    let remainingBytes = budgetBytes
+    let hasDamage = false
+    for (const {receipt} of new Set([...urgent, ...daily])) {
+      if (receipt.sizeBytes > remainingBytes) continue
+      remainingBytes -= receipt.sizeBytes
+      const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
+      hasDamage ||= damage !== undefined
+    }
+
+    // Damage in a repository may affect other replicas, which only a new listing shows.
+    if (hasDamage) yield* scanTarget(autopilot, target)
+    return ok()
+  })
+}
+
+/** Reads a replica and records the result. Returns why it is not usable; undefined if it is. */
+export function readReplica(
+  autopilot: Autopilot,
+  target: Target,
+  destination: Destination,
+  receipt: Receipt,
+  depth: 'full' | 'routine',
+): Async<string | undefined> {
+  const {catalog, timing} = autopilot
+  return destination.verify(receipt, depth).map((result) => {
+    const observation = {...result, at: timing.now()}
+    catalog.observe(target, receipt.id, observation)
+    reviewTarget(autopilot, target)
+    // A foreign backup has no record, so this read is all that is known about it.
+    const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
+    const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
+    return condition === 'damaged' ? reason : undefined
+  })
+}
+
+/**
+ * Reads every byte of the newest replica of a target, or of all of them. On a new machine, which has no backups of its own, it reads
+ * the foreign ones. Fails with `check-failed` if one is damaged, missing or unsigned.
+ */
+export function verifyTarget(
+  autopilot: Autopilot,
+  target: Target,
+  all: boolean,
+): Async<{readonly checked: readonly string[]}> {
+  const hint = `To store the data again: ${storeCommand(target)}`
+  return safeTry(async function* () {
+    const {destination} = yield* scanTarget(autopilot, target)
+    const own = autopilot.catalog.replicas(target).map((replica) => ({...replica.receipt, ...assess(replica)}))
+    const foreign = own.length > 0 ? [] : (yield* scanTarget(autopilot, target, true)).foreign
+    const candidates: readonly (Backup | (typeof own)[number])[] =
+      own.length > 0 ? own : foreign.toSorted((a, b) => b.time - a.time)
+    const chosen = candidates.slice(0, all ? undefined : 1)
+    if (chosen.length === 0) {
+      const message = target.destination.isPrimary ? 'no backup found' : `${target.destination.name} has no copy`
+      return fail('check-failed', message, {hint: formerAddressHint(autopilot, target) ?? hint})
+    }
+
+    const problems: string[] = []
+    for (const backup of chosen) {
+      const isGone = 'condition' in backup && backup.condition === 'missing'
+      const damage = isGone ? backup.reason : yield* readReplica(autopilot, target, destination, backup, 'full')
+      if (damage !== undefined) problems.push(damage)
+      else if ('isUnsigned' in backup) problems.push(`${backup.id} can be read, but ${UNSIGNED}`)
+    }
+
+    if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
+    // Damage in a repository may affect other replicas, which only a new listing shows.
+    await scanTarget(autopilot, target)
+    const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
+    return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})
+  })
+}

@@ -1,0 +1,156 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import type {Guest} from '../../domain/guest.js'
+import type {Autopilot} from '../autopilot.js'
+import {lostWithAny} from '../catalog/survival.js'
+import {HERE, HOME, hostLocation, repositoryHost, shareServer, type Location} from '../settings/location.js'
+import {
+  guestSelector,
+  type BackupSettings,
+  type DestinationSettings,
+  type ServiceSettings,
+} from '../settings/settings.js'
+import {copyTargets, isInCluster, primaryTarget, type Target} from '../settings/target.js'
+import {shareOf} from '../state/backup-folder.js'
+import type {ClusterMap} from './cluster-map.js'
+
+/** Finds out which machines and storages a service or a destination depends on. */
+export class Locations {
+  /** The results of `#onSameFilesystem` by destination name, because it reads the scans of all services. */
+  readonly #sharing = new Map<string, readonly Location[]>()
+
+  constructor(
+    private readonly autopilot: Autopilot,
+    readonly cluster: ClusterMap,
+  ) {}
+
+  /** This machine's name as a node of the cluster, or nothing. */
+  get ownNodes(): string[] {
+    return this.cluster.nodes.filter((node) => node === ownName())
+  }
+
+  get here(): Location {
+    return this.#asGuest({with: [HERE, ...this.ownNodes], isElsewhere: false}, [ownName()])
+  }
+
+  guestOf(service: ServiceSettings): Guest | undefined {
+    if (!isInCluster(service)) return undefined
+    const [type, selector] = guestSelector(service)
+    return this.cluster.guests.find(
+      (guest) => guest.type === type && (selector === `vmid=${guest.vmid}` || selector === guest.name),
+    )
+  }
+
+  ofService(service: ServiceSettings): Location {
+    if (!isInCluster(service))
+      return service.host === undefined ? this.here : this.ofHost(service.host.destination.replace(/^.*@/, ''))
+    const guest = this.guestOf(service)
+    if (guest === undefined) return {with: [], isElsewhere: false}
+    const {storages = []} = this.cluster.configs.get(guest) ?? {}
+    const disks = storages.map((storage) => this.ofStorage(storage, guest.node))
+    return lostWithAny([{with: [guest.node], isElsewhere: false}, ...disks])
+  }
+
+  ofHost(host: string): Location {
+    const location = hostLocation(host)
+    return location.isElsewhere ? location : this.#asGuest(location, location.with)
+  }
+
+  /** Returns the location of an archive folder or a restic repository. */
+  ofFolder({repository, root = '/'}: BackupSettings): Location {
+    if (repository !== undefined && !path.isAbsolute(repository)) {
+      const host = repositoryHost(repository)
+      return host === undefined ? {with: [], isElsewhere: true} : this.ofHost(host)
+    }
+
+    const share = shareOf(repository ?? root)
+    const server = share === undefined ? undefined : shareServer(share)
+    return server === undefined ? this.here : this.ofHost(server)
+  }
+
+  ofStorage(name: string, node: string | undefined): Location {
+    const storage = this.cluster.storages.find((candidate) => candidate.storage === name)
+    const server = storage?.options['server']
+    if (server !== undefined) {
+      const host = this.ofHost(String(server))
+      return {...host, with: [name, ...host.with]}
+    }
+
+    return {with: storage?.shared === true || node === undefined ? [name] : [name, node], isElsewhere: false}
+  }
+
+  /**
+   * Returns the location of a copy destination. The `place` in the configuration overrides what the address implies, but never
+   * the filesystem that the last scan found: an unmounted USB disk leaves its copies on the system disk.
+   * @param implied the location that the destination's address implies
+   */
+  ofCopy(destination: DestinationSettings, implied: Location): Location {
+    const declared = destination.location === undefined ? implied : this.#ofName(destination.location)
+    const named = {...declared, with: [...declared.with, destination.name]}
+    const sharing = this.#sharing.get(destination.name) ?? this.#onSameFilesystem(destination)
+    this.#sharing.set(destination.name, sharing)
+    return lostWithAny([named, ...sharing])
+  }
+
+  #ofName(name: string): Location {
+    const {guests, nodes, storages} = this.cluster
+    if (name === HERE) return this.here
+    if (storages.some(({storage}) => storage === name)) return this.ofStorage(name, undefined)
+    const {backup, services} = this.autopilot.settings
+    const used = [this.ofFolder(backup), ...services.map((service) => this.ofService(service))]
+    const atHome = [
+      HOME,
+      ...nodes,
+      ...guests.map(({node}) => node),
+      ...used.flatMap((location) => (location.isElsewhere ? [] : location.with)),
+    ]
+    return {with: [name], isElsewhere: !atHome.includes(name)}
+  }
+
+  #onSameFilesystem(destination: DestinationSettings): Location[] {
+    const {catalog, settings} = this.autopilot
+    const scannedDevices = (targets: readonly Target[]): number[] =>
+      targets.flatMap((target) => catalog.scan(target)?.device ?? [])
+    const devices = new Set(scannedDevices(copyTargets({copies: [destination]}, settings.services)))
+    if (devices.size === 0) return []
+    const primary = scannedDevices(settings.services.map((service) => primaryTarget(settings, service)))
+    const locations: Location[] = []
+    if (localDevices(settings.services).some((device) => devices.has(device))) locations.push(this.here)
+    if (primary.some((device) => devices.has(device))) locations.push(this.ofFolder(settings.backup))
+    return locations
+  }
+
+  /** A machine such as a NAS may be a guest of the cluster. It then also depends on its node and the storages of its disks. */
+  #asGuest(location: Location, names: readonly string[]): Location {
+    const {configs, guests} = this.cluster
+    const matching = guests.filter((guest) =>
+      names.some((name) => name === guest.name || configs.get(guest)?.addresses.includes(name)),
+    )
+    const needed = matching.flatMap((guest) => [guest.node, ...(configs.get(guest)?.storages ?? [])])
+    return {...location, with: [...location.with, ...needed]}
+  }
+}
+
+const ownName = (): string => os.hostname().split('.')[0] ?? ''
+
+/** Returns the device numbers of the system disk, and of this machine's disks with data that is backed up. */
+function localDevices(services: readonly ServiceSettings[]): number[] {
+  const sources = services
+    .filter(({host}) => host === undefined)
+    .flatMap(({compose, paths, restorePaths = []}) => [
+      ...(compose === undefined ? [] : [compose]),
+      ...paths,
+      ...restorePaths,
+    ])
+  // A network share is not lost with this machine, and accessing it blocks if its server is down.
+  const folders = ['/', ...sources.filter((source) => shareOf(source) === undefined)]
+  return folders.flatMap((folder) => {
+    try {
+      return fs.statSync(folder).dev
+    } catch {
+      // The next backup reports a source that cannot be read.
+      return []
+    }
+  })
+}

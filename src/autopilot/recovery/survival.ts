@@ -1,0 +1,150 @@
+import {err, ok, type Result} from 'neverthrow'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import type {Autopilot} from '../autopilot.js'
+import {singlePointOfLoss, survivorOf, type LocatedReplica, type Placement, type Survivor} from '../catalog/survival.js'
+import {namedStorage} from '../destinations/proxmox-storage/storage-choice.js'
+import {isSeen, newestIntact} from '../jobs/backups.js'
+import {HERE, HOME, hostLocation, type Location} from '../settings/location.js'
+import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
+import {isInCluster, targetsOf, type Target} from '../settings/target.js'
+import {NO_CLUSTER, readClusterMap} from './cluster-map.js'
+import {Locations} from './locations.js'
+import {needsKit, unprintedKeys} from './passwords.js'
+
+/** Finds out what would be left if a machine, a storage, a destination or everything at home were lost. */
+export class Survival {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /**
+   * Fails with `not-found` if nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
+   * @param lost `home`, `this-computer`, or the name of a node, a host, a storage or a destination
+   */
+  async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
+    const cluster = await readClusterMap(this.autopilot)
+    if (cluster.isErr() && services.some((service) => isInCluster(service))) return err(cluster.error)
+    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
+    const isKitOutdated = await needsKit(this.autopilot)
+    const placements = services.map((service) => this.#placement(service, locations, isKitOutdated))
+
+    const known = knownNames(placements)
+    if (!known.includes(lost)) {
+      return fail('not-found', `nothing is known to be in "${lost}"`, {
+        hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
+      })
+    }
+
+    const allLost = lostTogether(lost, locations)
+    return ok(placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now())))
+  }
+
+  /** Returns the services that would be lost together with all their backups, and the machine or storage that they share. */
+  async unprotected(services: readonly ServiceSettings[]): Promise<{service: string; lost: string}[]> {
+    const locations = await this.#locations()
+    return services.flatMap((service) => {
+      const {location, replicas} = this.#placement(service, locations, false)
+      const backups =
+        replicas.length > 0 ? replicas.map((replica) => replica.location) : this.#planned(service, locations)
+      const lost = singlePointOfLoss(location, backups)
+      return lost === undefined ? [] : [{service: service.name, lost}]
+    })
+  }
+
+  /** Returns a sentence about the assumed location of each copy destination. */
+  async assumptions(): Promise<string[]> {
+    const locations = await this.#locations()
+    const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
+    return destinations.map((destination) => {
+      const {backup, name} = destination
+      const location = locations.ofCopy(destination, impliedLocation(backup, locations))
+      const others = location.with.filter((other) => other !== name)
+      if (location.isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
+      return `${name} would be lost with ${[...others, HOME].join(' or ')}`
+    })
+  }
+
+  async #locations(): Promise<Locations> {
+    return new Locations(this.autopilot, await readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER))
+  }
+
+  /** Returns where the first backup of a service will be, unless copies will protect it. */
+  #planned(service: ServiceSettings, locations: Locations): Location[] {
+    const {backup, copies} = this.autopilot.settings
+    if (copies.length > 0) return []
+    if (!isInCluster(service)) return [locations.ofFolder(backup)]
+    const storage = service.storage ?? namedStorage(backup)
+    return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
+  }
+
+  /** @param isKitOutdated true if the repository passwords may be only on this machine */
+  #placement(service: ServiceSettings, locations: Locations, isKitOutdated: boolean): Placement {
+    const targets = targetsOf(this.autopilot.settings, service)
+    return {
+      service: service.name,
+      location: locations.ofService(service),
+      presence: presenceOf(service, locations),
+      replicas: targets.flatMap((target) => this.#newestReplica(target, locations, isKitOutdated) ?? []),
+    }
+  }
+
+  #newestReplica(target: Target, locations: Locations, isKitOutdated: boolean): LocatedReplica | undefined {
+    const {autopilot} = this
+    const {destination, service} = target
+    const newest = newestIntact(autopilot, target)
+    if (newest === undefined) return undefined
+
+    const {backups, nodes, storages} = locations.cluster
+    const storage = isInCluster(service) ? parseBackupVolume(newest.id)?.storage : undefined
+    let implied: Location
+    let keyLocation: Location | undefined
+    if (storage === undefined) {
+      implied = locations.ofFolder(destination.backup)
+      if (destination.backup.repositoryPassword !== undefined && isKitOutdated) keyLocation = locations.here
+    } else {
+      implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
+      // Every node has the encryption keys of all storages.
+      if (unprintedKeys(autopilot, storages).includes(storage))
+        keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
+    }
+
+    const scanProblem =
+      autopilot.catalog.scan(target)?.failure?.message ?? 'its newest backup was not verified or seen recently'
+    return {
+      destination: destination.name,
+      time: newest.time,
+      location: destination.isPrimary ? implied : locations.ofCopy(destination, implied),
+      ...defined({keyLocation, unseen: isSeen(autopilot, target) ? undefined : scanProblem}),
+    }
+  }
+}
+
+function presenceOf(service: ServiceSettings, locations: Locations): Placement['presence'] {
+  if (service.isGone) return 'deleted'
+  if (!isInCluster(service)) return 'known'
+  const guest = locations.guestOf(service)
+  return guest !== undefined && locations.cluster.configs.has(guest) ? 'known' : 'uncertain'
+}
+
+function impliedLocation(backup: BackupSettings, locations: Locations): Location {
+  if (backup.server !== undefined) return locations.ofHost(backup.server.server)
+  const isStorage = backup.root === undefined && backup.repository === undefined
+  return isStorage ? locations.ofStorage(backup.storage ?? '', undefined) : locations.ofFolder(backup)
+}
+
+/** Returns the sorted names of everything that can be lost. */
+function knownNames(placements: readonly Placement[]): string[] {
+  const locations = placements.flatMap(({location, replicas}) => [
+    location,
+    ...replicas.flatMap((replica) => [replica.location, replica.keyLocation]),
+  ])
+  return [...new Set([HOME, HERE, ...locations.flatMap((location) => location?.with ?? [])])].sort()
+}
+
+/** A storage is lost together with its whole server, and this machine together with the node that it is. */
+function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
+  if (lost === HERE) return [lost, ...ownNodes]
+  const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']
+  return server === undefined ? [lost] : [lost, ...hostLocation(String(server)).with]
+}

@@ -1,0 +1,115 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Async} from '../catalog/payload.js'
+import type {FileEntry} from '../catalog/records.js'
+import type {RestoreContext} from '../catalog/restorer.js'
+import {readFileList} from '../jobs/backups.js'
+import {removeFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
+import {tryFiles} from '../sources/unpack.js'
+import {freeBytes, isPrivate} from '../state/backup-folder.js'
+import {tryProject} from './project.js'
+import {inPhase, type Trial} from './trial.js'
+
+/** A test starts over after an interruption, so it records no progress. */
+const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
+
+/** Entry types that every destination restores. Sockets, for example, are listed but skipped. */
+const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file', 'link', 'symlink'])
+
+/** Restores a backup to a temporary folder, compares the files, and starts a Compose project from them. Returns what passed. */
+export function testInFolder(trial: Trial): Async<readonly string[]> {
+  const {autopilot, run, service} = trial
+  return safeTry(async function* () {
+    const parent = yield* parentFolder(trial).mapErr((failed) => inPhase('restore', failed))
+    const folder = path.join(parent, `homelab-${run}-test-${service.name}`)
+    const tested = await restoreAndCheck(trial, folder)
+    await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
+    return tested
+  })
+}
+
+/** Chooses a folder with enough free space. It must be private, because tar would follow links that others put there. */
+function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, Failure> {
+  const {root} = autopilot.settings.backup
+  const free = freeBytes(TEMPORARY) ?? 0
+  if (sizeBytes * 2 <= free) return ok(TEMPORARY)
+  if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
+  const needed = `a test of ${formatSize(sizeBytes)} needs twice as much`
+  return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
+    hint: 'Free some space there. The backup folder is used as well if no other user or computer can write to it',
+  })
+}
+
+function restoreAndCheck(trial: Trial, folder: string): Async<readonly string[]> {
+  const {autopilot, healthChecks, service, signal, stopwatch, warn} = trial
+  const {programs, timing: clock} = autopilot
+  return safeTry(async function* () {
+    const files = counted(yield* stopwatch.measure('restore', () => restoreAndCompare(trial, folder)), 'file')
+    const {compose} = service
+    if (compose === undefined) return ok([files])
+    const checks = service.restoreTest?.checks ?? healthChecks
+    const passed = yield* stopwatch.measure('check', () =>
+      tryProject({...service, compose}, folder, {checks, clock, programs, signal, warn}),
+    )
+    return ok([files, ...passed])
+  })
+}
+
+function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: string): Async<number> {
+  const {drivers, programs} = autopilot
+  return safeTry(async function* () {
+    yield* tryFiles(`create ${folder}`, async () => {
+      await removeFolder(folder, programs)
+      fs.mkdirSync(folder, {mode: 0o700})
+    })
+    const request = {backup, open, inPlace: false, target: folder, isNamed: true, isResumed: false}
+    yield* (
+      drivers
+        .source(service)
+        .restore(request, UNRECORDED)
+        // A hint about the folder would be wrong, because the folder is about to be deleted.
+        .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
+    )
+    await unlockFiles(folder, programs)
+    return compareFiles(yield* readFileList(autopilot, service, backup), folder)
+  })
+}
+
+/**
+ * Compares restored files with the file list of their backup: by checksum if the list has one, otherwise by size. Returns the
+ * number of regular files. Fails with `check-failed` at the first difference.
+ */
+function compareFiles(entries: readonly FileEntry[], folder: string): Async<number> {
+  const comparable = entries
+    // A name that is not valid UTF-8 is listed with replacement characters, so it cannot be looked up.
+    .filter(({path: name, type}) => COMPARED_TYPES.has(type) && !name.includes('\uFFFD'))
+  // If paths overlap, an archive contains a file twice, and the later entry replaces the earlier one.
+  const latest = new Map(comparable.map((entry) => [`${entry.type} ${entry.path}`, entry]))
+  return safeTry(async function* () {
+    if (entries.length === 0) return fail('check-failed', 'no file was restored')
+    for (const entry of latest.values()) {
+      const difference = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
+      if (difference !== undefined) return fail('check-failed', `${entry.path} is ${difference} in what was restored`)
+    }
+
+    return ok([...latest.values()].filter(({type}) => type === 'file').length)
+  })
+}
+
+async function differenceOf(entry: FileEntry, folder: string): Promise<'different' | 'missing' | undefined> {
+  // Resolving the name first keeps `..` from leaving the folder.
+  const file = path.join(folder, path.resolve('/', entry.path))
+  const stats = fs.lstatSync(file, {throwIfNoEntry: false})
+  if (stats === undefined) return 'missing'
+  if (entry.type !== 'file') return undefined
+  if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
+  if (entry.sha256 === undefined) return undefined
+  const hash = createHash('sha256')
+  for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)
+  return hash.digest('hex') === entry.sha256 ? undefined : 'different'
+}

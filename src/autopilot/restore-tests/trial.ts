@@ -1,0 +1,50 @@
+import {ResultAsync, type Result} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {BackupData} from '../catalog/restorer.js'
+import type {HealthCheck} from '../settings/health-check.js'
+import type {ServiceSettings} from '../settings/settings.js'
+
+export type TestPhase = 'boot' | 'check' | 'choose' | 'cleanup' | 'isolate' | 'restore' | 'start'
+
+/** One restore test in progress. */
+export interface Trial extends BackupData {
+  readonly autopilot: Autopilot
+  readonly run: string
+  readonly service: ServiceSettings
+  /** The health checks with which the original is monitored. */
+  readonly healthChecks: readonly HealthCheck[]
+  readonly signal: AbortSignal
+  readonly stopwatch: Stopwatch
+  warn(text: string): void
+}
+
+export function inPhase(phase: TestPhase, failed: Failure): Failure {
+  return {...failed, message: `${phase}: ${failed.message}`, details: {...failed.details, phase}}
+}
+
+/** Measures each phase in seconds, and adds the name of the phase to its failure. */
+export class Stopwatch {
+  readonly phases: Partial<Record<TestPhase, number>> = {}
+
+  constructor(
+    private readonly now: () => number,
+    private readonly onPhase: (phase: TestPhase) => void,
+  ) {}
+
+  get seconds(): number {
+    return Object.values(this.phases).reduce((sum, seconds) => sum + seconds, 0)
+  }
+
+  measure<T>(phase: TestPhase, work: () => PromiseLike<Result<T, Failure>>): Async<T> {
+    const measured = async (): Promise<Result<T, Failure>> => {
+      this.onPhase(phase)
+      const started = this.now()
+      const done = await work()
+      this.phases[phase] = Math.round((this.now() - started) / 1000)
+      return done.mapErr((failed) => inPhase(phase, failed))
+    }
+    return new ResultAsync(measured())
+  }
+}

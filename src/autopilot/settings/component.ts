@@ -1,0 +1,30 @@
+/** One disk, mount, volume, path or database of a service. It is either in the backup, or excluded for a reason. */
+export interface Component {
+  /** `scsi0`, `/srv/photos` */
+  readonly name: string
+  /** Number of files and their size. The source omits both; they are counted in the stored backup. */
+  readonly files?: number
+  readonly sizeBytes?: number
+  /** The backed-up paths that belong to the component, if they differ from its name: a link target or a dated dump. */
+  readonly paths?: readonly string[]
+  /**
+   * Identifies a directory by its inode and creation time, which change if the disk is unmounted or replaced. The disks of a guest
+   * have its UUID, or its MAC addresses separated by spaces.
+   */
+  readonly identity?: string
+  /** Set if it is normal for the component to be empty or to disappear, as for a Docker volume that was never used. */
+  readonly mayBeEmpty?: true
+  /** Why the component is not in the backup. */
+  readonly leftOut?: string
+  /** Set if the autopilot excludes the component by design, so that there is nothing to report. */
+  readonly isIntended?: true
+  /** Why the source knows that the component will not come back: its disk is not mounted, or a dump is empty or stale. */
+  readonly problem?: string
+  /** How to include the component in the next backup, or how to solve its problem. */
+  readonly remedy?: string
+}
+
+/** Returns a sentence about a component that is not in a backup. */
+export function leftOutText({leftOut, name, remedy}: Component): string {
+  return `${name} is not in the backup: ${leftOut}${remedy === undefined ? '' : `. To include it: ${remedy}`}`
+}

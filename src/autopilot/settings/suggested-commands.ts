@@ -1,0 +1,13 @@
+import {shellWord} from '../../domain/text/shell-words.js'
+
+/** A command that follows a colon, up to the end of its sentence or line. */
+const SUGGESTED =
+  /(?<=: )homelab autopilot (?:ack|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
+
+/** Adds `--file` to the commands that a text suggests, so that they use the same config file when they are pasted. */
+export function withConfigFile(text: string, file: string | undefined): string {
+  if (file === undefined) return text
+  return text.replaceAll(SUGGESTED, (command) =>
+    command.includes(' --file ') ? command : `${command} --file ${shellWord(file)}`,
+  )
+}

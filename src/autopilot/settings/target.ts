@@ -1,0 +1,75 @@
+import {failure, type Failure} from '../../domain/failure.js'
+import type {AutopilotSettings, DestinationSettings, ServiceSettings} from './settings.js'
+
+/** Name of the destination that the `backup` section configures. */
+export const PRIMARY = 'backup'
+const SHARED_DESTINATION = 'shared-destination'
+
+/** A service together with one of its destinations. */
+export interface Target {
+  /** `photos` for the primary destination, otherwise `photos@cloud`. Locks, steps and alerts use this name. */
+  readonly name: string
+  readonly service: ServiceSettings
+  readonly destination: DestinationSettings
+}
+
+type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
+
+/** Returns the target that receives new backups of a service. */
+export function primaryTarget({backup}: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
+  return {name: service.name, service, destination: {name: PRIMARY, isPrimary: true, prune: true, backup}}
+}
+
+/** Returns the primary targets of all services that have backups, including deleted guests. */
+export function primaryTargets(settings: Pick<AutopilotSettings, 'backup' | 'services'>): Target[] {
+  return settings.services
+    .filter(({backup, isGone}) => backup || isGone)
+    .map((service) => primaryTarget(settings, service))
+}
+
+/** Returns the targets that receive copies of these services, ordered by destination. */
+export function copyTargets({copies}: Pick<Destinations, 'copies'>, services: readonly ServiceSettings[]): Target[] {
+  return copies.flatMap((destination) =>
+    services
+      .filter((service) => receives(destination, service))
+      .map((service) => ({name: `${service.name}@${destination.name}`, service, destination})),
+  )
+}
+
+/** Returns all targets of a service, the primary one first. */
+export function targetsOf(settings: Destinations, service: ServiceSettings): Target[] {
+  return [primaryTarget(settings, service), ...copyTargets(settings, [service])]
+}
+
+/** Returns the targets of the same service that come before this one. If two share a destination, the later one is refused. */
+export function targetsBefore(settings: Destinations, target: Target): Target[] {
+  const targets = targetsOf(settings, target.service)
+  const index = targets.findIndex(({name}) => name === target.name)
+  return targets.slice(0, Math.max(0, index))
+}
+
+/** Returns the failure for a target whose destination is the same as that of an earlier target. */
+export function sharedDestination({destination: {name}, service}: Target, earlier: Target): Failure {
+  const what = earlier.destination.isPrimary ? 'backups' : `copies in ${earlier.destination.name}`
+  return failure('config-invalid', `${name} is where the ${what} of ${service.name} are, so it has no copies`, {
+    hint: `Choose another destination for ${name} in backup.copies`,
+    details: {reason: SHARED_DESTINATION},
+  })
+}
+
+export function isSharedDestination({details}: Failure): boolean {
+  return details?.['reason'] === SHARED_DESTINATION
+}
+
+function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
+  // A guest with its own storage is not on the backup server that is synced.
+  if (isSynced && service.storage !== undefined) return false
+  // A Proxmox storage accepts only the guests of its cluster.
+  const storesFiles = backup.root !== undefined || backup.repository !== undefined
+  return (services?.includes(service.name) ?? true) && (storesFiles || isInCluster(service))
+}
+
+/** True for the VMs and containers of the Proxmox VE cluster. */
+export function isInCluster({type}: Pick<ServiceSettings, 'type'>): boolean {
+  return type === 'vm' || type === 'lxc'
+}

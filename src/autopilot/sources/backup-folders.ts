@@ -1,0 +1,95 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {isWithin} from '../programs/compose-project.js'
+import {repositoryAddress} from '../settings/location.js'
+import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settings/settings.js'
+import {doesAnswer} from '../state/backup-folder.js'
+
+/** Entries that the autopilot, Proxmox VE and filesystems create in a backup folder. */
+const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
+const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
+
+/** Returns the destination folders on this machine, except for those on a dead server, where every access would hang. */
+export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
+  const addresses = [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => addressOf(settings) ?? [])
+  const folders = addresses.filter((address) => path.isAbsolute(address))
+  const answers = await Promise.all(folders.map((folder) => doesAnswer(folder)))
+  return folders.filter((_, index) => answers[index])
+}
+
+function addressOf(backup: BackupSettings): string | undefined {
+  return backup.backend === 'files' ? backup.root : repositoryAddress(backup)
+}
+
+/**
+ * Returns the backup folders by all their names, to exclude them. If a folder contains files of the service, only its subfolder
+ * for that service is excluded. Fails with `config-invalid` if the backups would be stored among those files.
+ */
+export function excludedFolders(
+  {name}: Pick<ServiceSettings, 'name'>,
+  paths: readonly string[],
+  folders: readonly string[],
+): Result<readonly string[], Failure> {
+  const containsFiles = (folder: string): boolean => paths.some((file) => isWithin(realPath(file), realPath(folder)))
+  const excluded = folders.map((folder) => (containsFiles(folder) ? path.join(folder, name) : folder))
+  const mixed = excluded.find((folder) => containsFiles(folder))
+  if (mixed === undefined) return ok(excluded.flatMap((folder) => namesOf(folder, paths)))
+  return fail('config-invalid', `cannot back up ${name}: its backups would be stored among its files, in ${mixed}`, {
+    hint: 'Choose another backup folder in the config file',
+  })
+}
+
+/** Returns the path of a local file, and its other names below `paths`, which may lead through symbolic links. */
+export function namesOf(file: string, paths: readonly string[]): string[] {
+  const real = realPath(file)
+  const aliases = paths
+    .filter((root) => isWithin(real, realPath(root)))
+    .map((root) => path.join(root, path.relative(realPath(root), real)))
+  return [...new Set([file, ...aliases])]
+}
+
+/** Resolves the symbolic links in a path whose end may not exist yet. */
+function realPath(file: string): string {
+  try {
+    return fs.realpathSync(file)
+  } catch {
+    const parent = path.dirname(file)
+    return parent === file ? file : path.join(realPath(parent), path.basename(file))
+  }
+}
+
+/** Returns the user's own files in the backup folders below `paths`. They are excluded together with those folders. */
+export function filesBesideBackups(
+  paths: readonly string[],
+  folders: readonly string[],
+  services: readonly ServiceSettings[],
+): string[] {
+  const roots = paths.map((root) => realPath(root))
+  const excluded = [...new Set(folders.map((folder) => realPath(folder)))].filter(
+    (folder) => roots.some((root) => isWithin(folder, root)) && !roots.some((root) => isWithin(root, folder)),
+  )
+  const isBackupData = (file: string): boolean =>
+    OWN_NAME.test(path.basename(file)) ||
+    services.some(({name}) => name === path.basename(file)) ||
+    excluded.some((folder) => isWithin(folder, file)) ||
+    isRepository(file) ||
+    entriesOf(file).some((name) => MANIFEST.test(name))
+  return excluded
+    .filter((folder) => !isRepository(folder))
+    .flatMap((folder) => entriesOf(folder).map((name) => path.join(folder, name)))
+    .filter((file) => !isBackupData(file))
+}
+
+function isRepository(folder: string): boolean {
+  return entriesOf(folder).includes('snapshots')
+}
+
+function entriesOf(folder: string): string[] {
+  try {
+    return fs.readdirSync(folder)
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,88 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import {isSystemPath, isWithin, outermost} from '../programs/compose-project.js'
+import type {Component} from '../settings/component.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {filesBesideBackups} from './backup-folders.js'
+import {query} from './paths.js'
+import type {Selection} from './selection.js'
+
+/** Prints the paths that exist and are not empty. */
+const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
+/** Links to programs and their files are not data of a service. */
+const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
+/** If there are more paths than this, their parent folders are reported instead. */
+const MAX_PATHS = 5
+const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
+
+const NO_LONGER_USED = 'the last backup had it, but nothing uses it any more'
+
+interface Known {
+  /** The backed-up paths without symbolic links. */
+  readonly realPaths: readonly string[]
+  /** The components of the previous backup. */
+  readonly previous: readonly Component[]
+  /** The files named in the `pre` hook that it has written. */
+  readonly hookOutputs: readonly string[]
+}
+
+/** Returns the data that belongs to a service but is not in its backup, each with the reason. */
+export function leftOutComponents(
+  service: ServiceSettings,
+  selection: Selection,
+  {hookOutputs, previous, realPaths}: Known,
+  {programs, settings}: Autopilot,
+): Async<Component[]> {
+  return safeTry(async function* () {
+    const covered = [
+      ...selection.paths,
+      ...realPaths,
+      ...pathsOfNeighbours(service, settings.services),
+      ...service.exclude.filter((pattern) => pattern.startsWith('/')),
+      ...PROGRAM_FOLDERS,
+    ]
+    const isOutside = (file: string): boolean =>
+      file.startsWith('/') && !isSystemPath(file) && !covered.some((root) => isWithin(file, root))
+    const hasListedPaths = service.paths.length > 0
+
+    // A Compose project that was removed and started again gets new volumes, without the data of the old ones.
+    const former = previous
+      .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
+      .map(({name}) => name)
+      .filter((name) => isOutside(name))
+    const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
+    // Links in discovered paths, such as volumes, may be meant to be resolved inside a container.
+    const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
+    const misplaced = [...new Set(hookOutputs)].filter((file) => isOutside(file))
+    const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
+
+    return ok([
+      ...explain(selection.keys, {leftOut: 'it is the key that signs backups', isIntended: true}),
+      ...explain(summarize(beside), {
+        leftOut: 'it is in a backup folder',
+        remedy: 'move it, or choose another backup folder',
+      }),
+      ...explain(abandoned, {leftOut: NO_LONGER_USED}),
+      ...explain(summarize(linked), {leftOut: 'there is only a symbolic link to it', remedy: 'add it to backup_paths'}),
+      ...explain(misplaced, {leftOut: 'pre writes it to another folder', remedy: 'change its path in pre'}),
+    ])
+  })
+}
+
+function explain(names: readonly string[], reason: Omit<Component, 'name'>): Component[] {
+  return names.map((name) => ({name, ...reason}))
+}
+
+/** Returns the configured paths of the other services that are backed up on the same host. */
+function pathsOfNeighbours({host, name}: ServiceSettings, services: readonly ServiceSettings[]): string[] {
+  return services
+    .filter((other) => other.name !== name && other.backup && other.host?.destination === host?.destination)
+    .flatMap(({compose, paths}) => (compose === undefined ? paths : [...paths, compose]))
+}
+
+/** Returns a few paths that contain all the given ones. */
+function summarize(files: readonly string[]): string[] {
+  const upTo = (depth: number): string[] => [...new Set(files.map((file) => file.split('/', depth + 1).join('/')))]
+  return outermost(upTo(DEPTHS.find((depth) => upTo(depth).length <= MAX_PATHS) ?? 1))
+}

@@ -1,0 +1,68 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+import type {ServiceSettings} from '../settings/settings.js'
+
+const LOCATE = `for file; do
+if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
+elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
+done`
+
+/**
+ * Runs a shell script on a host, and returns the records that it prints. A NUL ends each record, because file names may contain
+ * line breaks. The first argument is `$0`.
+ */
+export function query(
+  script: string,
+  args: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<string[]> {
+  const printed = new ResultAsync(programs.run({command: 'sh', args: ['-c', script, ...args], host}))
+  return printed.map((text) => text.split('\0').slice(0, -1))
+}
+
+/** Returns the records that begin with a tag and a space, without both. */
+export function tagged(records: readonly string[], tag: string): string[] {
+  return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
+}
+
+/** Returns the paths that do not exist on a host, and the targets of those that are symbolic links. */
+export function locate(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<{readonly missing: readonly string[]; readonly targets: readonly string[]}> {
+  return query(LOCATE, ['sh', ...paths], host, programs).map((records) => ({
+    missing: tagged(records, 'missing'),
+    targets: tagged(records, 'target'),
+  }))
+}
+
+/** Returns the paths together with the targets of the symbolic links among them. Fails with `not-found` if one is missing. */
+export function checkPaths(
+  {host, name}: ServiceSettings,
+  paths: readonly string[],
+  programs: Programs,
+): Async<readonly string[]> {
+  return safeTry(async function* () {
+    const {missing, targets} = yield* locate(paths, host, programs)
+    if (missing.length === 0) return ok([...new Set([...paths, ...targets])])
+    return fail('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
+      hint: 'Check whether its disk is mounted, or remove it from backup_paths',
+    })
+  })
+}
+
+/** Returns the paths together with the targets of the symbolic links among them, even if some no longer exist. */
+export async function withLinkTargets(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<readonly string[]> {
+  const targets = await locate(paths, host, programs)
+    .map((located) => located.targets)
+    .unwrapOr([])
+  return [...paths, ...targets]
+}

@@ -1,0 +1,112 @@
+import {ok, safeTry} from 'neverthrow'
+import {shellWord} from '../../domain/text/shell-words.js'
+import type {Async} from '../catalog/payload.js'
+import {isWithin} from '../programs/compose-project.js'
+import type {Programs} from '../programs/program.js'
+import type {Component} from '../settings/component.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {disksOf} from './mounts.js'
+import {query} from './paths.js'
+import type {Selection} from './selection.js'
+
+/**
+ * Prints three records for each path: its real path, the inode and birth time if it is a directory, and any file in it if it is a
+ * Docker volume. The device number is no part of the identity, because it can change with every boot.
+ */
+const DESCRIBE = `for path; do
+printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
+printf '%s\\0' "$(case $path in */volumes/*/_data) find "$path" ! -type d -print -quit ;; esac)"
+done 2>/dev/null`
+
+const VOLUME = /\/volumes\/[^/]+\/_data$/
+
+interface Description {
+  readonly realPath: string
+  /** Absent for a file. */
+  readonly identity?: string
+  readonly isEmptyVolume: boolean
+}
+
+export interface Roots {
+  readonly components: readonly Component[]
+  /** The backed-up paths without symbolic links. */
+  readonly realPaths: readonly string[]
+}
+
+/**
+ * Returns a component for each backed-up path, and for each disk below one, which can be missing while the rest is there.
+ * @param previous the components of the previous backup
+ */
+export function rootComponents(
+  service: ServiceSettings,
+  {exclude, excludedPaths, paths}: Selection,
+  previous: readonly Component[],
+  programs: Programs,
+): Async<Roots> {
+  return safeTry(async function* () {
+    const isInner = (file: string): boolean =>
+      !paths.includes(file) &&
+      paths.some((root) => isWithin(file, root)) &&
+      ![...excludedPaths, ...exclude].some((excluded) => isWithin(file, excluded))
+    const disks = yield* disksOf(service.host, paths, programs)
+    const mountPoints = [...disks.mounted, ...disks.missing].filter((disk) => isInner(disk))
+    // A disk that is not in /etc/fstab leaves only an empty directory behind when it is unmounted.
+    const former = previous.map(({name}) => name).filter((name) => isInner(name) && wasUsed(name, previous))
+    const inner = [...new Set([...mountPoints, ...former])]
+    const described = yield* describe([...paths, ...inner], service, programs)
+    const realPathOf = (name: string): string => described.get(name)?.realPath ?? name
+
+    function componentOf(name: string): Component {
+      const {identity, isEmptyVolume} = described.get(name) ?? {}
+      const target = realPathOf(name)
+      const isLink = target !== name && paths.includes(target)
+      // The component of the link stands for this data, and the link may point elsewhere tomorrow.
+      const isLinkTarget =
+        !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
+      const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
+      const disk = disks.missing.find((mountPoint) => isWithin(name, mountPoint))
+      return {
+        name,
+        ...(isLink && {paths: [name, target]}),
+        ...(identity !== undefined && {identity}),
+        ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
+        ...(disk !== undefined && {
+          problem: `no disk is mounted ${disk === name ? 'there' : `on ${disk}`}, although /etc/fstab has one`,
+          remedy: `mount ${shellWord(disk)}`,
+        }),
+      }
+    }
+
+    const directories = inner.filter(
+      (name) => mountPoints.includes(name) || described.get(name)?.identity !== undefined,
+    )
+    return ok({
+      components: [...paths, ...directories].map((name) => componentOf(name)),
+      realPaths: paths.map((root) => realPathOf(root)),
+    })
+  })
+}
+
+/** True if a component has ever had files. It must then not be empty, however many empty backups have followed. */
+export function wasUsed(name: string, previous: readonly Component[]): boolean {
+  const component = previous.find((candidate) => candidate.name === name && candidate.leftOut === undefined)
+  return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)
+}
+
+function describe(
+  paths: readonly string[],
+  {host}: ServiceSettings,
+  programs: Programs,
+): Async<ReadonlyMap<string, Description>> {
+  return query(DESCRIBE, ['sh', ...paths], host, programs).map((records) => {
+    const entries = paths.map((name, index): [string, Description] => {
+      const [realPath = '', identity = '', anyFile = ''] = records.slice(3 * index, 3 * index + 3)
+      const description = {
+        realPath: realPath === '' ? name : realPath,
+        isEmptyVolume: VOLUME.test(name) && anyFile === '',
+      }
+      return [name, identity === '' ? description : {...description, identity}]
+    })
+    return new Map(entries)
+  })
+}

@@ -1,0 +1,61 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../autopilot.js'
+import type {Async, FileTree} from '../catalog/payload.js'
+import {exactly} from '../programs/tar.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
+import type {ServiceFiles} from './kind.js'
+import {query, tagged} from './paths.js'
+
+/**
+ * Walks the files once. Prints the targets of symbolic links, and the signing keys with the tag `key`. Comparing inodes finds the
+ * key behind hard links and bind mounts, too.
+ * $0: path pattern of keys, $1: the key of this installation, if it is on that host, other arguments: start of a find command
+ */
+const SCAN = `key=$1; shift
+if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
+find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
+
+/** Keys of other installations. The config folder on another host is unknown, and that host may run this very installation. */
+const LOCAL_KEYS = '*/homelab/secrets/backup-key'
+const REMOTE_KEYS = '*/secrets/backup-key'
+
+/** The files of a service that go into a backup. */
+export interface Selection extends FileTree {
+  /** The destination folders on the host of the service. */
+  readonly backupFolders: readonly string[]
+  /** The signing keys among the files. Anyone who could read one from a backup could forge backups, so they are excluded. */
+  readonly keys: readonly string[]
+  /** The targets of all symbolic links among the files. */
+  readonly linkTargets: readonly string[]
+}
+
+/** Finds the paths of a service, and the files below them that must never be backed up. */
+export function selectFiles(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Async<Selection> {
+  return safeTry(async function* () {
+    const {installation, programs, settings} = autopilot
+    const {exclude, host} = service
+    const isLocal = host === undefined
+    const paths = yield* await files.paths(service, programs)
+    const folders = isLocal ? await backupFolders(settings) : []
+    const excluded = yield* excludedFolders(service, paths, folders)
+    const keyFile = isLocal ? installation.keyFile : undefined
+
+    // Wildcards match differently in find, so only plain paths are skipped.
+    const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const pruning = skipped.flatMap((file) => ['-path', exactly(file), '-prune', '-o'])
+    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
+    const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
+    const keys = tagged(records, 'key')
+    // The first backup of another service may create the key after the scan.
+    const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
+    return ok({
+      paths,
+      exclude,
+      excludedPaths: [...new Set([...excluded, ...keys, ...keyNames])],
+      backupFolders: folders,
+      keys,
+      linkTargets: records.filter((record) => record.startsWith('/')),
+    })
+  })
+}

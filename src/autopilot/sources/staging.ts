@@ -1,0 +1,71 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {failure} from '../../domain/failure.js'
+import {withCleanup, type Async, type Payload} from '../catalog/payload.js'
+import type {CaptureContext, Captured} from '../catalog/source.js'
+import type {Programs} from '../programs/program.js'
+import {isListed, listingProgram, packingProgram} from '../programs/tar.js'
+import type {Component} from '../settings/component.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import type {ServiceFiles} from './kind.js'
+import {wasUsed} from './roots.js'
+import {tarStream} from './tar-stream.js'
+import {discardFolder, emptyFolder} from './temporary.js'
+
+/** With more entries than this, each one is probably an item of the user's data, which may be deleted. */
+const MAX_FIXED_ENTRIES = 20
+
+/** Captures a service that writes its files into a temporary folder, as plugins do. Each top-level entry is a component. */
+export function captureStaged<T>(
+  service: ServiceSettings,
+  write: NonNullable<ServiceFiles['write']>,
+  {earlier, programs, run}: CaptureContext & {readonly programs: Programs},
+  use: (payload: Payload) => Async<T>,
+): Async<Captured<T>> {
+  function captureIn(folder: string): Async<Captured<T>> {
+    return safeTry(async function* () {
+      const warnings = yield* await write(service, folder, programs)
+      const entries = yield* ResultAsync.fromPromise(entriesOf(folder, earlier[0]?.components ?? []), (error) =>
+        failure('task-failed', `cannot read the files of ${service.name}: ${(error as Error).message}`),
+      )
+      const selection = {exclude: service.exclude, paths: ['/']}
+      const components = yield* withoutExcluded(entries, selection, folder, programs)
+      const program = packingProgram(selection, [], folder)
+      const value = yield* use({stream: tarStream(program, programs)})
+      return ok({value, components, warnings})
+    })
+  }
+
+  return emptyFolder(run, service.name, programs).andThen((folder) =>
+    withCleanup(captureIn(folder), () => discardFolder(folder, programs)),
+  )
+}
+
+async function entriesOf(folder: string, previous: readonly Component[]): Promise<Component[]> {
+  const entries = await fs.promises.readdir(folder, {withFileTypes: true})
+  return entries.map((entry) => {
+    const name = `/${entry.name}`
+    const isDated = /\d{4}/.test(name)
+    const isUnused = entry.isDirectory() && !wasUsed(name, previous) && !hasFiles(path.join(folder, name))
+    return isDated || isUnused || entries.length > MAX_FIXED_ENTRIES ? {name, mayBeEmpty: true} : {name}
+  })
+}
+
+/** Drops the entries that the user has excluded, which would otherwise be reported as empty. */
+function withoutExcluded(
+  entries: readonly Component[],
+  selection: Pick<ServiceSettings, 'exclude' | 'paths'>,
+  folder: string,
+  programs: Programs,
+): Async<readonly Component[]> {
+  if (selection.exclude.length === 0) return okAsync(entries)
+  const names = entries.map(({name}) => name)
+  const listed = new ResultAsync(programs.run(listingProgram(selection, names, folder)))
+  return listed.map((text) => entries.filter(({name}) => isListed(name, text)))
+}
+
+/** True if there is anything but directories below a local folder. */
+export function hasFiles(folder: string): boolean {
+  return fs.readdirSync(folder, {recursive: true, withFileTypes: true}).some((entry) => !entry.isDirectory())
+}

@@ -1,0 +1,67 @@
+import {pipeline} from 'node:stream/promises'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../domain/failure.js'
+import type {Async, Payload, ReadFailure, Sink, Stream} from '../catalog/payload.js'
+import type {FileEntry} from '../catalog/records.js'
+import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
+import {listTar} from '../programs/tar.js'
+
+/** Errors of a pipe whose reader has exited. */
+const CLOSED_PIPE: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'])
+
+/** Returns the tar archive of a payload. Fails with `not-supported` if it has none. */
+export function tarOf({stream}: Payload, id: string): Result<Stream, Failure> {
+  return stream?.format === 'tar' ? ok(stream) : err(failure('not-supported', `cannot read the files in ${id}`))
+}
+
+/** Returns the files in the tar archive that `read` passes to its sink. */
+export function filesInTar(read: (sink: Sink) => Async<unknown>): Async<readonly FileEntry[]> {
+  const files: FileEntry[] = []
+  return read((bytes) => listTar(bytes, (file) => void files.push(file))).map(() => files)
+}
+
+/** Returns the failure for a backup that would write to a file outside of the folders of its service. */
+export function foreignFile(
+  file: string,
+  service: string,
+  hint = 'The backup may have been tampered with, or backup_paths were different then. To inspect it: --to DIR',
+): Failure {
+  const message = `the backup has ${file}, which is outside of the folders of ${service}`
+  return failure('refused', message, {hint, details: {reason: 'foreign-file'}})
+}
+
+/** Pipes a stream into a program, and waits until the program has exited. */
+export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, programs: Programs): Async<void> {
+  const pipe = async (): Promise<Result<void, Failure>> => {
+    // The program starts with the first read, so that a destination that cannot be opened leaves nothing to clean up.
+    const started: {running?: Running} = {}
+    const read = await stream.read(async (bytes) => {
+      const running = programs.start(program)
+      started.running = running
+      running.process.stdout.resume()
+      const {stdin} = running.process
+      await pipeline(bytes, stdin).catch((error: NodeJS.ErrnoException) => {
+        // tar may exit before the padding of an archive has arrived. Its exit code tells whether it succeeded.
+        if (!CLOSED_PIPE.has(error.code)) throw error
+      })
+    })
+    const failed = started.running && failureOfProgram(program, await started.running.ended)
+    // An unreadable backup also makes the program fail, but the failure of the read explains why.
+    if (read.isErr() && (failed === undefined || isReplicaAtFault(read.error))) return err(read.error)
+    return failed === undefined ? ok() : err(failed)
+  }
+  return new ResultAsync(pipe())
+}
+
+/** True if a read failed because of the replica or its destination, so that another replica may work. */
+export function isReplicaAtFault({isUnreadable, kind}: ReadFailure): boolean {
+  return kind === 'check-failed' || isUnreadable === true
+}
+
+/** Runs file operations. Fails with `no-capacity` or `task-failed` if they throw. */
+export function tryFiles<T>(what: string, operation: () => Promise<T> | T): Async<T> {
+  return ResultAsync.fromPromise(Promise.resolve().then(operation), (error) => {
+    const {code, message} = error as NodeJS.ErrnoException
+    return failure(code === 'ENOSPC' ? 'no-capacity' : 'task-failed', `cannot ${what}: ${message}`)
+  })
+}

@@ -1,0 +1,45 @@
+import {Args} from '@oclif/core'
+
+import {findingStatus} from '../../autopilot/catalog/status.js'
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {acknowledge, findingToAcknowledge} from '../../autopilot/jobs/findings.js'
+import {dryRunFlag} from '../../cli/flags.js'
+import {previewsOf, showResults} from '../../cli/output/results.js'
+
+export default class AutopilotAck extends AutopilotCommand {
+  static override summary = 'Acknowledge a finding and release its hold.'
+  static override description = [
+    'Closes a finding that `homelab autopilot status` lists, such as deleted files or a disk that is excluded from the backup. All checks stay active, so a further change opens a new finding.',
+    'If the finding holds a backup, the retention policy may delete that backup after the next backup run. Restore anything that you still need first.',
+  ].join('\n\n')
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> 3fa91c',
+    {description: 'Acknowledge several findings', command: '<%= config.bin %> <%= command.id %> 3fa91c 07be52'},
+  ]
+  static override args = {
+    id: Args.string({description: 'IDs of the findings to acknowledge.', ignoreStdin: true, required: true}),
+  }
+  static override strict = false
+  static override flags = dryRunFlag
+
+  protected override readonly needsGuests = false
+
+  async run(): Promise<object> {
+    const {argv, flags} = await this.parse(AutopilotAck)
+    const autopilot = await this.open()
+    const findings = [...new Set(argv as string[])].map((id) => this.unwrap(findingToAcknowledge(autopilot, id)))
+    if (!flags['dry-run']) for (const finding of findings) acknowledge(autopilot, finding)
+
+    const verb = flags['dry-run'] ? 'would acknowledge' : 'acknowledged'
+    const lines = findings.map(({holds = [], id, message}) => {
+      const released = holds.length === 0 ? '' : '\n  the retention policy now applies to the held backup'
+      return `${verb} ${id}: ${message}${flags['dry-run'] ? '' : released}`
+    })
+    const now = autopilot.timing.now()
+    const results = findings.map((finding) => {
+      const value = {service: finding.service, ...findingStatus(finding, now)}
+      return {ok: true as const, target: finding.id, value}
+    })
+    return showResults(this, flags['dry-run'] ? previewsOf(results) : results, results.length, {text: lines.join('\n')})
+  }
+}

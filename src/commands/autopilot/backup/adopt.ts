@@ -1,0 +1,40 @@
+import {Args} from '@oclif/core'
+
+import {AutopilotCommand} from '../../../autopilot/cli/command.js'
+import {adoptDestination} from '../../../autopilot/jobs/adopt.js'
+import {PRIMARY} from '../../../autopilot/settings/target.js'
+import {counted} from '../../../domain/text/lines.js'
+
+export default class AutopilotBackupAdopt extends AutopilotCommand {
+  static override summary = 'Use a new disk or repository for a backup destination.'
+  static override description = [
+    'The autopilot refuses to write to a destination whose disk or repository it does not recognize, because the right disk is probably not mounted. After you replace the disk, or add a second one to rotate, mount the new disk and run this command.',
+    'Nothing is deleted. Disks that were adopted earlier remain known.',
+  ].join('\n\n')
+  static override examples = [
+    {description: 'Adopt a new disk for the primary destination', command: '<%= config.bin %> <%= command.id %>'},
+    '<%= config.bin %> <%= command.id %> usb',
+  ]
+  static override args = {
+    destination: Args.string({
+      description: 'Name of a destination in backup.copies. Default: the primary destination.',
+      ignoreStdin: true,
+    }),
+  }
+
+  async run(): Promise<object> {
+    const {args} = await this.parse(AutopilotBackupAdopt)
+    const name = args.destination
+    const {copies} = await this.autopilotFile()
+    if (name !== undefined) await this.named(copies, [name], 'destination')
+    const autopilot = await this.open('create')
+    const {replicas} = await this.unwrap(adoptDestination(autopilot, name))
+    await this.deliver(autopilot)
+    const next = name === undefined ? 'backup run' : `backup copy --to ${name}`
+    const text = [
+      `adopted ${name ?? 'the primary destination'}, which has ${counted(replicas, 'backup')}`,
+      `To store the current data there: homelab autopilot ${next}${this.fileWords}`,
+    ].join('\n')
+    return this.present({destination: name ?? PRIMARY, backups: replicas}, {text})
+  }
+}

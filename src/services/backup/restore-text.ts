@@ -1,0 +1,45 @@
+import {topicOf, guestLabel} from '../../domain/guest.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import type {BackupMade} from './verify.js'
+import type {RestoredGuest} from './restore.js'
+import type {PreparedRestore} from './plan-restore.js'
+
+/** The steps of a restore. */
+export function restoreSteps({backup, node, plan, request, running, target, type}: PreparedRestore): string {
+  const {safetyCopy, start = target !== undefined && running, vmid} = request
+  const source = `${backup.volume} (${backup.time})`
+  const label = vmid === undefined ? `${plan.name} with a free VMID` : guestLabel({name: plan.name, type, vmid})
+  return [
+    ...(target === undefined
+      ? [`restore ${label} on ${node} from ${source}`]
+      : [
+          ...(running ? [`stop ${guestLabel(target)} on ${node}`] : []),
+          ...(safetyCopy ? [`make a safety copy on ${backup.storage}`] : []),
+          `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
+        ]),
+    ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
+    ...(start ? ['start the guest'] : []),
+  ].join('\n')
+}
+
+export function restoredText(restored: RestoredGuest): string {
+  const {leftOutMounts = [], node, safetyCopy, source, status, unpluggedNics = []} = restored
+  return [
+    `${guestLabel(restored)} on ${node} restored from ${source.volume}, ${status}`,
+    ...(safetyCopy === undefined ? [] : safetyCopyLines(safetyCopy, status)),
+    ...unpluggedNics.map((key) => `${key} is disconnected; to connect it: ${nicCommand(restored, key)}`),
+    ...leftOutMounts.map(({key, source: from}) => `${key} is missing: it mounted ${from} of the node`),
+  ].join('\n')
+}
+
+function safetyCopyLines({volume}: BackupMade, status: string): string[] {
+  const stop = status === 'stopped' ? '' : ' --stop'
+  return [
+    `safety copy of the previous state: ${volume}`,
+    `to restore it: homelab proxmox backup restore ${shellWord(volume)} --in-place${stop}`,
+  ]
+}
+
+function nicCommand({type, vmid}: RestoredGuest, key: string): string {
+  return `homelab proxmox ${topicOf(type)} nic set ${vmid} ${key} --link-up`
+}

@@ -1,0 +1,151 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {EXIT_CODES} from '../../../src/domain/failure.js'
+import {startCluster} from '../../helpers/cluster.js'
+import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {answer} from '../../helpers/transcript.js'
+
+const DAY_MS = 86_400_000
+const PHOTOS = ['a.jpg', 'b.jpg', 'c.jpg', 'd.jpg', 'e.jpg', 'f.jpg']
+
+describe('autopilot findings', () => {
+  let home: string
+  /** Days by which the autopilot's clock is ahead. */
+  let day: number
+  const at = (name: string): string => path.join(home, name)
+  const options = (): RunOptions => ({configDir: home, runtime: {now: () => Date.now() + day * DAY_MS}})
+  const run = (...argv: string[]) => runCommand(['autopilot', ...argv], options())
+  const json = async (...argv: string[]) => (await run(...argv, '--json')).json()
+  const restored = (folder: string): string[] => fs.readdirSync(path.join(at(folder), at('photos'))).sort()
+
+  function configure(backup: object = {}): void {
+    const settings = {
+      backup: {root: at('backups'), retention: {keep_last: 1}, ...backup},
+      services: [{name: 'photos', type: 'generic', backup_paths: [at('photos')]}],
+    }
+    fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify(settings))
+  }
+
+  async function backUp(): Promise<{backup: string; run: string; deleted: string[]; findings?: {id: string}[]}> {
+    const {exitCode, json: result, stdout} = await run('backup', 'run', '--json')
+    expect(exitCode, stdout).to.equal(0)
+    return result().results[0]
+  }
+
+  /** Makes a complete backup, deletes most photos, and makes another backup. */
+  async function losePhotos() {
+    const held = await backUp()
+    for (const name of PHOTOS.slice(1)) fs.rmSync(at(`photos/${name}`))
+    day = 1
+    const newest = await backUp()
+    return {held, newest, id: newest.findings![0]!.id}
+  }
+
+  beforeEach(() => {
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-findings-'))
+    day = 0
+    fs.mkdirSync(at('photos'))
+    for (const name of PHOTOS) fs.writeFileSync(at(`photos/${name}`), name)
+    configure()
+  })
+  afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
+
+  it('status shows a notice with its next steps, and backup list shows its hold', async () => {
+    const {held, id, newest} = await losePhotos()
+    const table = await run('status')
+    expect(table.exitCode).to.equal(0)
+    expect(table.stderr)
+      .to.contain(`notice ${id} (photos): ${at('photos')} lost 5 of 6 files`)
+      .and.contain('  To get the files back, run: homelab autopilot backup restore photos')
+      .and.contain(`homelab autopilot ack ${id}\n`)
+
+    const {findings, state} = await json('status', 'photos')
+    expect([state, findings.length]).to.deep.equal(['ok', 1])
+    expect(findings[0]).to.deep.include({id, kind: 'files-lost', severity: 'notice', heldRuns: [held.run]})
+    expect(findings[0]).to.include.keys('holdExpiresAt', 'nextSteps', 'openedAt')
+
+    const listed: {id: string; heldBy?: string[]}[] = await json('backup', 'list')
+    expect(listed.map((backup) => backup.id)).to.deep.equal([newest.backup, held.backup])
+    expect(listed.map(({heldBy}) => heldBy)).to.deep.equal([undefined, [id]])
+    expect((await run('backup', 'list')).stdout).to.match(new RegExp(`HELD BY[^]*${id} +${held.backup}`))
+  })
+
+  it('ack closes a finding and releases its hold, but not with --dry-run or an unknown ID', async () => {
+    const {held, id} = await losePhotos()
+    const unknown = await run('ack', id, 'nonsense')
+    expect(unknown.exitCode).to.equal(EXIT_CODES['not-found'])
+    expect(unknown.stderr).to.contain('finding "nonsense" not found').and.contain('homelab autopilot status')
+    expect((await run('ack', id, '--dry-run')).stdout).to.match(new RegExp(`^would acknowledge ${id}: .*\n$`))
+    expect((await json('ack', id, '--dry-run')).results[0]).to.include({target: id, ok: true, dryRun: true})
+    expect((await json('status', 'photos')).findings).to.have.length(1)
+
+    const {results, summary} = await json('ack', id)
+    expect(summary).to.deep.equal({ok: 1, failed: 0})
+    expect(results[0]).to.include({target: id, service: 'photos', kind: 'files-lost'}).and.not.have.property('dryRun')
+    day = 2
+    const {deleted, findings} = await backUp()
+    expect(findings).to.equal(undefined)
+    expect(deleted).to.include(held.backup)
+  })
+
+  it('ack refuses a backup that is too old, which status reports as a problem', async () => {
+    await backUp()
+    day = 5
+    const [{id, kind}] = (await json('status', 'photos')).findings
+    expect(kind).to.equal('backup-too-old')
+    const refused = await run('ack', id)
+    expect(refused.exitCode).to.equal(EXIT_CODES.refused)
+    expect(refused.stderr).to.contain(`finding ${id} cannot be acknowledged`).and.contain('backup run photos')
+    const {exitCode, stderr} = await run('status')
+    expect(exitCode).to.equal(EXIT_CODES['check-failed'])
+    expect(stderr).to.contain(`problem ${id} (photos): the last backup is from`).and.not.contain('autopilot ack')
+  })
+
+  it('restore without a terminal uses the newest backup and warns about the held one', async () => {
+    const {held, id} = await losePhotos()
+    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('newest'))
+    expect([exitCode, restored('newest')]).to.deep.equal([0, ['a.jpg']])
+    expect(stderr).to.contain(`(finding ${id})`).and.contain(`--backup ${held.backup}`)
+    const named = await run('backup', 'restore', 'photos', '--backup', held.backup, '--to', at('held'))
+    expect([named.stderr, restored('held')]).to.deep.equal(['', PHOTOS])
+  })
+
+  it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
+    const {held, newest} = await losePhotos()
+    const cluster = await startCluster()
+    const restore = (folder: string, answers: string[], ...flags: string[]) =>
+      answer(cluster, ['autopilot', 'backup', 'restore', 'photos', '--to', at(folder), ...flags], options(), answers)
+    try {
+      const {stderr} = await restore('held', ['y'])
+      expect(stderr).to.contain(`newest backup: ${newest.backup}`).and.contain(`held backup:   ${held.backup}`)
+      await restore('newest', ['n'])
+      expect((await restore('unasked', [], '--yes')).stderr).to.contain('restoring the newest backup')
+      expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], ['a.jpg']])
+    } finally {
+      await cluster.stop()
+    }
+  })
+
+  it('backup adopt accepts a new disk, which --accept-changes does not', async () => {
+    configure({copies: [{name: 'usb', root: at('usb')}]})
+    await backUp()
+    for (const name of ['backups', 'usb']) {
+      fs.renameSync(at(name), at(`old-${name}`))
+      fs.mkdirSync(at(name))
+    }
+
+    day = 1
+    const [refused] = (await json('backup', 'run', '--accept-changes')).results
+    expect(refused.error.hint).to.contain('homelab autopilot backup adopt')
+    expect(fs.readdirSync(at('backups'))).to.deep.equal([])
+    expect((await run('backup', 'adopt')).stdout).to.contain('adopted the primary destination, which has 0 backups')
+    expect(await backUp()).to.deep.include({copies: []})
+
+    expect((await run('backup', 'adopt', 'ubs')).exitCode).to.equal(EXIT_CODES['not-found'])
+    expect(await json('backup', 'adopt', 'usb')).to.deep.equal({destination: 'usb', backups: 0})
+    expect((await run('backup', 'copy')).exitCode).to.equal(0)
+    expect(await json('status', 'photos')).to.include({state: 'ok'})
+  })
+})

@@ -1,0 +1,119 @@
+import {execFileSync} from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import type {Async} from '../../../src/autopilot/catalog/payload.js'
+import type {Restored} from '../../../src/autopilot/catalog/restorer.js'
+import type {Backup} from '../../../src/autopilot/catalog/selection.js'
+import {BuiltInDrivers} from '../../../src/autopilot/destinations/list.js'
+import {BackupRuns, type ServiceResult} from '../../../src/autopilot/jobs/backup.js'
+import {chooseBackup, listBackups} from '../../../src/autopilot/jobs/backups.js'
+import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
+import {verifyTarget} from '../../../src/autopilot/jobs/scrub.js'
+import {Programs} from '../../../src/autopilot/programs/program.js'
+import type {BackupSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {primaryTarget} from '../../../src/autopilot/settings/target.js'
+import type {Database} from '../../../src/autopilot/state/database.js'
+import {systemClock} from '../../../src/domain/time/clock.js'
+import type {Timing} from '../../../src/repositories/pve.js'
+import {DEFAULTS} from '../autopilot-settings.js'
+import {memoryDatabase} from '../memory-database.js'
+import {StubAutopilot} from '../stub-autopilot.js'
+
+/** Runs the backup jobs with the real drivers in a temporary folder. Each job gets a new `Autopilot`, as a command does. */
+export class FileLab {
+  readonly home = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-files-')))
+  readonly source = this.at('source')
+  readonly root = this.at('backups')
+  service: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [this.source], exclude: []}
+  backup: Partial<BackupSettings> = {}
+  programs = new Programs({...process.env, HOME: this.home})
+  timing: Timing = {...systemClock, random: Math.random}
+  #restores = 0
+
+  private constructor(private database: Database) {
+    fs.mkdirSync(this.source)
+  }
+
+  static async create(): Promise<FileLab> {
+    return new FileLab(await memoryDatabase())
+  }
+
+  at(...names: readonly string[]): string {
+    return path.join(this.home, ...names)
+  }
+
+  write(name: string, data: Buffer | string): void {
+    const file = path.join(this.source, name)
+    fs.mkdirSync(path.dirname(file), {recursive: true})
+    fs.writeFileSync(file, data)
+  }
+
+  open(services: readonly ServiceSettings[] = [this.service], database = this.database): Autopilot {
+    const backup = {...DEFAULTS.backup, root: this.root, ...this.backup}
+    return new StubAutopilot({
+      settings: {...DEFAULTS, file: this.at('autopilot.yaml'), backup, services},
+      database,
+      drivers: BuiltInDrivers,
+      folderUse: 'create',
+      keyFile: this.at('key'),
+      programs: this.programs,
+      timing: this.timing,
+    })
+  }
+
+  /** Loses the state database, but keeps the signing key. */
+  async loseState(): Promise<void> {
+    this.database.close()
+    this.database = await memoryDatabase()
+  }
+
+  backUp(service = this.service, autopilot = this.open([service])): Async<ServiceResult> {
+    const run = autopilot.part(BackupRuns).start([service], {accept: false, parallel: 1, signal: autopilot.signal})
+    return ResultAsync.fromSafePromise(run).andThen(({results: [result]}) =>
+      result!.ok ? okAsync(result!.value) : errAsync(result!.error),
+    )
+  }
+
+  /** Returns the backups, newest first. */
+  list(): Async<Backup[]> {
+    const autopilot = this.open()
+    return listBackups(autopilot, primaryTarget(autopilot.settings, this.service))
+  }
+
+  /** Reads every byte of the newest backup. */
+  verify(): Async<unknown> {
+    const autopilot = this.open()
+    return verifyTarget(autopilot, primaryTarget(autopilot.settings, this.service), false)
+  }
+
+  /** Restores a backup to a folder, or in place if there is none. */
+  restore(id: string, target?: string): Async<Restored> {
+    const autopilot = this.open()
+    const place = target === undefined ? {inPlace: true} : {inPlace: false, target}
+    return chooseBackup(autopilot, this.service, {id}).andThen(
+      (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, ...place})),
+    )
+  }
+
+  /** Restores a backup to a new folder, and returns that folder. */
+  extract(id: string): Async<string> {
+    const target = this.at(`restored-${++this.#restores}`)
+    return this.restore(id, target).map(() => target)
+  }
+
+  /** Replaces a program with a shell script, in which `$real` is the original. */
+  wrap(program: string, script: string): void {
+    const real = execFileSync('sh', ['-c', `command -v ${program}`], {encoding: 'utf8'}).trim()
+    fs.mkdirSync(this.at('bin'), {recursive: true})
+    fs.writeFileSync(this.at('bin', program), `#!/bin/sh\nreal=${real}\n${script}\n`, {mode: 0o755})
+    this.programs = new Programs({...process.env, HOME: this.home, PATH: `${this.at('bin')}:${process.env['PATH']}`})
+  }
+
+  remove(): void {
+    this.database.close()
+    fs.rmSync(this.home, {recursive: true, force: true, maxRetries: 10})
+  }
+}

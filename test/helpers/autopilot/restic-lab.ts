@@ -1,0 +1,117 @@
+import {execFileSync} from 'node:child_process'
+import {randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {okAsync} from 'neverthrow'
+import {Autopilot, type Installation} from '../../../src/autopilot/autopilot.js'
+import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/catalog/destination.js'
+import type {Async, Payload} from '../../../src/autopilot/catalog/payload.js'
+import type {Summary} from '../../../src/autopilot/catalog/records.js'
+import {resticRepository} from '../../../src/autopilot/destinations/restic/destination.js'
+import {Programs} from '../../../src/autopilot/programs/program.js'
+import type {Target} from '../../../src/autopilot/settings/target.js'
+import {Secret} from '../../../src/domain/text/secret.js'
+import {systemClock} from '../../../src/domain/time/clock.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
+import {succeeded, type DataFault} from './destination-contract.js'
+
+/** A folder with photos, and restic repositories that share one signing key and one state. */
+export class ResticLab {
+  readonly home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-restic-'))
+  readonly source = this.at('photos')
+  readonly tree: Payload = {tree: {paths: [this.source], exclude: [], excludedPaths: []}}
+  readonly #env = {PATH: process.env['PATH'], HOME: this.home}
+  readonly #ids = new Map<string, string>()
+  readonly #times = new Map<string, number>()
+  #runs = 0
+
+  constructor() {
+    fs.mkdirSync(this.source)
+    this.write('cat.jpg', randomBytes(400_000))
+  }
+
+  at(name: string): string {
+    return path.join(this.home, name)
+  }
+
+  write(name: string, data: Buffer | string): void {
+    fs.writeFileSync(path.join(this.source, name), data)
+  }
+
+  tar(): Buffer {
+    return execFileSync('tar', ['-cf', '-', '-C', '/', `.${this.source}`])
+  }
+
+  /** Creates an empty repository, and returns its folder. */
+  create(name: string): string {
+    putQuickRepository(this.at(name))
+    return this.at(name)
+  }
+
+  /** Opens a repository with a new `Autopilot` instance, as a new run does. */
+  async open(repository: string, settings: object = {}): Promise<Destination> {
+    const state = {
+      rootId: (key: string) => this.#ids.get(key),
+      setRootId: (key: string, id: string) => this.#ids.set(key, id),
+      lastTime: (key: string) => this.#times.get(key),
+      setLastTime: (key: string, time: number) => this.#times.set(key, time),
+      runs: () => [],
+    }
+    const installation = {
+      state,
+      programs: new Programs(this.#env),
+      timing: systemClock,
+      folderUse: 'create',
+      keyFile: this.at('key'),
+      cacheFolder: this.at('cache'),
+    }
+    const repositoryPassword = () => okAsync(new Secret(QUICK_PASSWORD))
+    const backup = {backend: 'restic', repository, repositoryPassword, ...settings}
+    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup}}
+    const autopilot = new Autopilot(installation as unknown as Installation)
+    return succeeded(resticRepository.open(target as unknown as Target, autopilot))
+  }
+
+  /** Stores a payload in a new run. */
+  store(
+    destination: Destination,
+    payload: Payload,
+    options: Partial<UploadOptions> = {},
+    summary: Summary = {},
+  ): Async<Listed> {
+    const label = options.original ?? {run: `run-${++this.#runs}`, time: Date.now(), computer: os.hostname()}
+    return destination.begin(label, {isResumed: false, ...options}).andThen((upload) =>
+      upload
+        .write(payload)
+        .andThen(() => upload.commit(summary))
+        .map(async (listed) => upload.close().then(() => listed))
+        .mapErr(async (failed) => upload.close().then(() => failed)),
+    )
+  }
+
+  async list(repository: string): Promise<readonly Listed[]> {
+    return (await succeeded((await this.open(repository)).list({known: []}))).replicas
+  }
+
+  /** Runs restic as someone who knows the password. */
+  restic(repository: string, ...args: readonly string[]): string {
+    const env = {...this.#env, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: QUICK_PASSWORD}
+    return execFileSync('restic', args, {env, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 24})
+  }
+
+  /** Damages the largest pack, and returns a function that undoes it. */
+  damage(folder: string, fault: DataFault = 'flip'): () => void {
+    const data = path.join(folder, 'data')
+    const files = fs.readdirSync(data, {recursive: true, encoding: 'utf8'}).map((name) => path.join(data, name))
+    const pack = files.toSorted((a, b) => fs.statSync(b).size - fs.statSync(a).size)[0]!
+    const intact = fs.readFileSync(pack)
+    fs.chmodSync(pack, 0o600)
+    fs.writeFileSync(pack, fault === 'flip' ? Buffer.from(intact).fill('X', 1000, 1010) : intact.subarray(0, 1000))
+    return () => fs.writeFileSync(pack, intact)
+  }
+
+  remove(): void {
+    fs.rmSync(this.home, {recursive: true, force: true, maxRetries: 10})
+  }
+}

@@ -1,0 +1,307 @@
+import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
+import {randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {Readable} from 'node:stream'
+import {err, ok, ResultAsync} from 'neverthrow'
+import type {Destination} from '../../src/autopilot/catalog/destination.js'
+import type {Payload} from '../../src/autopilot/catalog/payload.js'
+import type {Damage, Receipt} from '../../src/autopilot/catalog/records.js'
+import {isAway} from '../../src/autopilot/settings/run.js'
+import {failure, type Failure} from '../../src/domain/failure.js'
+import {contentsOf, describeDestinationContract, succeeded} from '../helpers/autopilot/destination-contract.js'
+import {ResticLab} from '../helpers/autopilot/restic-lab.js'
+
+function streamOf(data: Buffer, failed?: Failure): Payload {
+  const read: NonNullable<Payload['stream']>['read'] = (sink) =>
+    ResultAsync.fromPromise(sink(Readable.from([data])), () => failure('task-failed', 'the sink failed')).andThen(() =>
+      failed === undefined ? ok([]) : err(failed),
+    )
+  return {stream: {format: 'tar', read}}
+}
+
+for (const [location, form] of [
+  ['local', 'tree'],
+  ['remote', 'stream'],
+] as const) {
+  describeDestinationContract(
+    `${location} restic repository with a ${form}`,
+    () => {
+      const lab = new ResticLab()
+      const folder = lab.create('main')
+      const repository = location === 'local' ? folder : `local:${folder}`
+      return {
+        open: () => lab.open(repository),
+        payload(variant) {
+          lab.write('variant', `variant ${variant}`)
+          return form === 'tree' ? lab.tree : streamOf(lab.tar())
+        },
+        async expectContents(payload, variant) {
+          expect((await succeeded(contentsOf(payload))).includes(`variant ${variant}`)).to.equal(true)
+        },
+        listedPath: path.join(lab.source, 'cat.jpg'),
+        damage: (fault) => void lab.damage(folder, fault),
+        remove: ({id}) => fs.rmSync(path.join(folder, 'snapshots', id)),
+        disconnect() {
+          fs.renameSync(folder, lab.at('unplugged'))
+          fs.mkdirSync(folder)
+          // This fails if anything was written to the empty mount point.
+          return () => fs.renameSync(lab.at('unplugged'), folder)
+        },
+        cleanUp: () => lab.remove(),
+      }
+    },
+    // restic retries the read of a truncated pack for about a minute. A test below covers that fault without such a read.
+    {faults: ['flip']},
+  )
+}
+
+describe('restic repositories', () => {
+  let lab: ResticLab
+  beforeEach(() => {
+    lab = new ResticLab()
+  })
+  afterEach(() => lab.remove())
+
+  const backUp = async (repository: string, parent?: Receipt): Promise<Receipt> =>
+    (await succeeded(lab.store(await lab.open(repository), lab.tree, parent && {parent}))).receipt
+  const get = async (repository: string, receipt: Receipt, damages: Damage[] = []): Promise<Payload> =>
+    succeeded((await lab.open(repository)).get(receipt, (damage) => damages.push(damage)))
+  const damages = async (repository: string) => (await lab.list(repository)).map(({damage}) => damage)
+
+  async function extract(repository: string, receipt: Receipt, found: Damage[] = []) {
+    const folder = fs.mkdtempSync(lab.at('out-'))
+    const result = await (await get(repository, receipt, found)).snapshot!.files!.extract(folder)
+    return {result, folder: path.join(folder, lab.source)}
+  }
+
+  const filesOf = (destination: Destination, receipt: Receipt) => succeeded(destination.files(receipt))
+
+  it('a backup never takes a planted snapshot as its parent', async () => {
+    const repository = lab.create('main')
+    const parents = (): (string | undefined)[] =>
+      JSON.parse(lab.restic(repository, 'snapshots', '--json', '--tag=homelab')).map(
+        ({parent}: {parent?: string}) => parent,
+      )
+    const first = await backUp(repository)
+    lab.restic(repository, 'backup', '--force', '--tag=homelab,service=photos,run=planted', lab.source)
+    const planted = (await lab.list(repository)).find(({isAuthentic}) => !isAuthentic)!.receipt
+    await backUp(repository)
+    await backUp(repository, planted)
+    await backUp(repository, first)
+    expect(parents()).to.deep.equal([undefined, undefined, undefined, undefined, first.id])
+  })
+
+  it('a snapshot that is swapped before the commit gets no signature', async () => {
+    const repository = lab.create('main')
+    const upload = await succeeded((await lab.open(repository)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+    await succeeded(upload.write(lab.tree))
+    const [{id, tags}] = JSON.parse(lab.restic(repository, 'snapshots', '--json'))
+    lab.write('cat.jpg', 'planted')
+    lab.restic(repository, 'backup', `--tag=${tags.join(',')}`, lab.source)
+    lab.restic(repository, 'forget', id)
+    expect((await upload.commit({})).isErr()).to.equal(true)
+    await upload.close()
+    expect(await lab.list(repository)).to.deep.equal([])
+  })
+
+  it('a snapshot with changed tags is damaged and cannot be read', async () => {
+    const repository = lab.create('main')
+    lab.restic(repository, 'tag', '--add=counts=false', (await backUp(repository)).id)
+    const [changed] = await lab.list(repository)
+    expect(changed).to.include({isAuthentic: false})
+    expect(changed!.damage!.message).to.contain('has changed')
+    const read = await (await lab.open(repository)).get(changed!.receipt, () => {})
+    expect(read._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+  })
+
+  it('a summary that exceeds the size limit of one argument comes back complete', async () => {
+    const repository = lab.create('main')
+    const components = Array.from({length: 4000}, () => ({name: randomBytes(40).toString('hex')}))
+    await succeeded(lab.store(await lab.open(repository), lab.tree, {}, {components}))
+    const [listed] = await lab.list(repository)
+    expect(listed!.isAuthentic).to.equal(true)
+    expect(listed!.receipt.components).to.deep.equal(components)
+  })
+
+  it('a new snapshot lists its files, and names those whose contents have changed', async () => {
+    const repository = lab.create('main')
+    lab.write('touched', 'same')
+    const first = await backUp(repository)
+    lab.write('cat.jpg', randomBytes(400_000))
+    fs.utimesSync(path.join(lab.source, 'touched'), 1000, 1000)
+    const destination = await lab.open(repository)
+    const upload = await succeeded(destination.begin({run: 'b', time: Date.now()}, {isResumed: false, parent: first}))
+    const written = await succeeded(upload.write(lab.tree))
+    expect([...(await succeeded(written.modifiedSince!(first)))]).to.deep.equal([path.join(lab.source, 'cat.jpg')])
+    const {receipt} = await succeeded(upload.commit({}))
+    await upload.close()
+    const cached = await filesOf(destination, receipt)
+    expect(cached.map(({type}) => type)).to.deep.equal(['directory', 'file', 'file'])
+    expect(cached[2]).to.deep.equal({path: `${lab.source}/touched`, type: 'file', sizeBytes: 4, modifiedAt: 1000})
+    fs.rmSync(lab.at('cache'), {recursive: true})
+    expect(await filesOf(destination, receipt)).to.deep.equal(cached)
+  })
+
+  it('the file list of the newest stream comes from the cache, and from the data without it', async () => {
+    const repository = `local:${lab.create('far')}`
+    const {receipt} = await succeeded(lab.store(await lab.open(repository), streamOf(lab.tar())))
+    const undo = lab.damage(lab.at('far'))
+    const cached = await filesOf(await lab.open(repository), receipt)
+    expect(cached.map((file) => file.path)).to.deep.equal([lab.source, `${lab.source}/cat.jpg`])
+    undo()
+    fs.rmSync(lab.at('cache'), {recursive: true})
+    expect(await filesOf(await lab.open(repository), receipt)).to.deep.equal(cached)
+  })
+
+  it('a stream that fails or is truncated leaves no snapshot', async () => {
+    const repository = lab.create('main')
+    const lost = failure('unreachable', 'connection lost')
+    const failures = []
+    for (const payload of [
+      streamOf(lab.tar(), lost),
+      streamOf(Buffer.alloc(0), lost),
+      streamOf(lab.tar().subarray(0, 512)),
+    ])
+      failures.push((await lab.store(await lab.open(repository), payload))._unsafeUnwrapErr().kind)
+    expect(failures).to.deep.equal(['unreachable', 'unreachable', 'check-failed'])
+    expect(JSON.parse(lab.restic(repository, 'snapshots', '--json'))).to.deep.equal([])
+  })
+
+  it('a copy keeps single files, or falls back to a stream if the logins conflict', async () => {
+    const main = lab.create('main')
+    const original = await backUp(main)
+    const withKey = (key: string) => ({variables: () => ok({AWS_ACCESS_KEY_ID: key})})
+    const payload = await succeeded((await lab.open(main, withKey('a'))).get(original, () => {}))
+    for (const key of ['a', 'b']) {
+      const repository = `local:${lab.create(key)}`
+      const destination = await lab.open(repository, withKey(key))
+      const {isAuthentic, receipt} = await succeeded(lab.store(destination, payload, {original}))
+      expect([isAuthentic, receipt.run, receipt.time]).to.deep.equal([true, original.run, original.time])
+      expect((await get(repository, receipt)).snapshot!.files !== undefined).to.equal(key === 'a')
+      expect((await filesOf(destination, receipt)).at(-1)).to.include({path: `${lab.source}/cat.jpg`})
+    }
+  })
+
+  it('a damaged original is blamed for a failed copy', async () => {
+    const main = lab.create('main')
+    const original = await backUp(main)
+    lab.damage(main)
+    const found: Damage[] = []
+    const copied = await lab.store(await lab.open(lab.create('attic')), await get(main, original, found), {original})
+    expect(copied._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+    expect(found).to.have.length(1)
+    expect(await lab.list(lab.at('attic'))).to.deep.equal([])
+  })
+
+  it('a copy that has lost its data is made again', async () => {
+    const [main, attic] = [lab.create('main'), lab.create('attic')]
+    const original = await backUp(main)
+    const first = await succeeded(lab.store(await lab.open(attic), await get(main, original), {original}))
+    lab.damage(attic)
+    const options = {original, replaces: first.receipt}
+    const {receipt} = await succeeded(lab.store(await lab.open(attic), await get(main, original), options))
+    expect(await damages(attic)).to.deep.equal([undefined])
+    expect((await extract(attic, receipt)).result.isOk()).to.equal(true)
+  })
+
+  it('local damage marks only the affected snapshots, which recover when a backup stores the data again', async () => {
+    const repository = lab.create('main')
+    const other = lab.at('other')
+    fs.writeFileSync(other, 'other')
+    lab.write('dog.jpg', randomBytes(400_000))
+    const receipt = await backUp(repository)
+    await succeeded(lab.store(await lab.open(repository), {tree: {paths: [other], exclude: [], excludedPaths: []}}))
+    lab.damage(repository)
+    const expected = [{message: `backup ${receipt.id.slice(0, 8)} lacks data that was damaged`}, undefined]
+    for (let attempt = 0; attempt < 2; attempt++) {
+      expect(await damages(repository)).to.deep.equal(expected)
+      const {folder, result} = await extract(repository, receipt)
+      expect(result._unsafeUnwrapErr().kind).to.equal('check-failed')
+      const isSalvaged = (name: string): boolean =>
+        fs.existsSync(`${folder}/${name}`) &&
+        fs.readFileSync(`${folder}/${name}`).equals(fs.readFileSync(`${lab.source}/${name}`))
+      expect(['cat.jpg', 'dog.jpg'].filter((name) => isSalvaged(name))).to.have.length(1)
+    }
+
+    await backUp(repository, receipt)
+    expect(await damages(repository)).to.deep.equal([undefined, undefined, undefined])
+    expect((await extract(repository, receipt)).result.isOk()).to.equal(true)
+  })
+
+  it('a truncated pack stays damaged until a backup stores its data again', async () => {
+    const repository = lab.create('main')
+    const receipt = await backUp(repository)
+    lab.damage(repository, 'truncate')
+    expect((await damages(repository))[0]!.message).to.contain('lacks data')
+    expect(await succeeded((await lab.open(repository)).verify(receipt, 'full'))).to.include({kind: 'damaged'})
+    const found: Damage[] = []
+    expect((await contentsOf(await get(repository, receipt, found)))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    expect(found).to.have.length(1)
+    await backUp(repository, receipt)
+    expect(await damages(repository)).to.deep.equal([undefined, undefined])
+  })
+
+  it('a listing rebuilds a deleted index, and notices a deleted pack', async () => {
+    const repository = lab.create('main')
+    await backUp(repository)
+    execFileSync('find', [`${repository}/index`, '-type', 'f', '-delete'])
+    expect(await damages(repository)).to.deep.equal([undefined])
+    execFileSync('find', [`${repository}/data`, '-size', '+300k', '-delete'])
+    expect((await damages(repository))[0]!.message).to.contain('lacks data')
+  })
+
+  it('remote damage that a read-back finds stays until a check finds the repository intact', async () => {
+    const repository = `local:${lab.create('far')}`
+    const receipt = await backUp(repository)
+    const undo = lab.damage(lab.at('far'))
+    lab.write('dog.jpg', 'dog')
+    expect((await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    await succeeded((await lab.open(repository)).adopt!())
+    expect((await damages(repository))[0]).to.include({isUncertain: true})
+    expect(await succeeded((await lab.open(repository)).verify(receipt, 'routine'))).to.include({kind: 'damaged'})
+    undo()
+    expect(await succeeded((await lab.open(repository)).verify(receipt, 'routine'))).to.include({kind: 'read'})
+    expect(await damages(repository)).to.deep.equal([undefined])
+  })
+
+  it('a remote repository that is gone or unreachable is offline, and a new one needs adopting', async () => {
+    const repository = `local:${lab.create('far')}`
+    await backUp(repository)
+    fs.rmSync(lab.at('far'), {recursive: true})
+    const gone = (await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr()
+    expect(isAway(gone)).to.equal(true)
+    expect(gone.hint).to.contain('backup adopt attic')
+    await succeeded((await lab.open(repository)).adopt!())
+    await backUp(repository)
+    const unreachable = await (await lab.open('rest:http://bob:S3CRET@127.0.0.1:1/x')).list({known: []})
+    expect(isAway(unreachable._unsafeUnwrapErr())).to.equal(true)
+    expect(JSON.stringify(unreachable)).not.to.contain('S3CRET')
+  })
+
+  it('a repository in the backup folder gets a generated password', async () => {
+    const open = () => lab.open('', {repository: undefined, repositoryPassword: undefined, root: lab.at('nas')})
+    await succeeded((await open()).describe())
+    expect(fs.existsSync(lab.at('nas'))).to.equal(false)
+    await succeeded(lab.store(await open(), lab.tree))
+    fs.rmSync(lab.at('nas/restic.password'))
+    expect((await (await open()).list({known: []}))._unsafeUnwrapErr().message).to.contain('is missing')
+  })
+
+  it('a restore in place overwrites files and links, but nothing outside of its roots', async () => {
+    const repository = lab.create('main')
+    const [cat, link] = [path.join(lab.source, 'cat.jpg'), path.join(lab.source, 'link')]
+    const photo = fs.readFileSync(cat)
+    fs.symlinkSync('cat.jpg', link)
+    const {files} = (await get(repository, await backUp(repository))).snapshot!
+    fs.rmSync(link)
+    fs.symlinkSync('elsewhere', link)
+    lab.write('cat.jpg', 'today')
+    expect((await files!.prepareOverwrite([cat]))._unsafeUnwrapErr().kind).to.equal('refused')
+    const overwrite = await succeeded(files!.prepareOverwrite([lab.source]))
+    expect(fs.readFileSync(cat, 'utf8')).to.equal('today')
+    await succeeded(overwrite())
+    expect([fs.readFileSync(cat).equals(photo), fs.readlinkSync(link)]).to.deep.equal([true, 'cat.jpg'])
+  })
+})

@@ -1,0 +1,411 @@
+import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
+import {createHash, randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import {Writable} from 'node:stream'
+import {pipeline} from 'node:stream/promises'
+import {gunzipSync, gzipSync} from 'node:zlib'
+import {safeTry} from 'neverthrow'
+import sinon from 'sinon'
+import type {Listed} from '../../../../src/autopilot/catalog/destination.js'
+import type {ArchiveFile, Async, Payload} from '../../../../src/autopilot/catalog/payload.js'
+import type {Receipt} from '../../../../src/autopilot/catalog/records.js'
+import {SigningKey} from '../../../../src/autopilot/destinations/signing.js'
+import {isAway} from '../../../../src/autopilot/settings/run.js'
+import {failAsync} from '../../../../src/domain/failure.js'
+import {ArchiveLab, flipByte, streamOf} from '../../../helpers/autopilot/archive-lab.js'
+import {
+  contentsOf,
+  describeDestinationContract,
+  failed,
+  labelOf,
+  store,
+  succeeded,
+} from '../../../helpers/autopilot/destination-contract.js'
+
+describeDestinationContract('archive folder', () => {
+  const lab = new ArchiveLab()
+  const archive = ({id}: Receipt): string => lab.at('backup/photos', `${id}.tar.gz`)
+  return {
+    open: () => lab.open(),
+    payload: (variant) => lab.payload(variant),
+    listedPath: '/srv/photos/a.jpg',
+    async expectContents(payload, variant) {
+      expect((await succeeded(contentsOf(payload))).equals(lab.tar(variant))).to.equal(true)
+    },
+    damage: (fault, receipt) => (fault === 'flip' ? flipByte(archive(receipt)) : fs.truncateSync(archive(receipt), 99)),
+    remove: ({id}) => fs.rmSync(lab.at('backup/photos', `${id}.json`)),
+    disconnect() {
+      fs.renameSync(lab.at('backup'), lab.at('unplugged'))
+      fs.mkdirSync(lab.at('backup'))
+      // This fails if anything was written to the empty mount point.
+      return () => fs.renameSync(lab.at('unplugged'), lab.at('backup'))
+    },
+    cleanUp: () => lab.remove(),
+  }
+})
+
+describe('archive folders', () => {
+  const ID = '2026-01-01T03-00-00Z-20260101-030000-test'
+  const COMPLETE = [`${ID}.files.gz`, `${ID}.json`, `${ID}.tar.gz`]
+  let lab: ArchiveLab
+  beforeEach(() => (lab = new ArchiveLab()))
+  afterEach(() => {
+    sinon.restore()
+    lab.remove()
+  })
+
+  const file = (suffix: string, name = 'backup'): string => lab.at(name, 'photos', `${ID}.${suffix}`)
+  const sha256 = (data: Buffer): string => createHash('sha256').update(data).digest('hex')
+  const list = async (name = 'backup') => succeeded((await lab.open(name)).list({known: []}))
+  const verify = async (receipt: Receipt, name = 'backup') => succeeded((await lab.open(name)).verify(receipt, 'full'))
+  const get = async (receipt: Receipt, name = 'backup') => succeeded((await lab.open(name)).get(receipt, () => {}))
+
+  async function backUp(variant = 1): Promise<Receipt> {
+    return (await succeeded(store(await lab.open(), labelOf(variant), lab.payload(variant)))).receipt
+  }
+
+  function copy(original: Receipt, payload?: Payload, replaces?: Receipt): Async<Listed> {
+    return safeTry(async function* () {
+      const source = payload ?? (yield* (await lab.open()).get(original, () => {}))
+      return store(await lab.open('usb'), original, source, {original, ...(replaces && {replaces})})
+    })
+  }
+
+  async function pathsIn(receipt: Receipt, name = 'backup'): Promise<string[]> {
+    const files = await succeeded((await lab.open(name)).files(receipt))
+    return files.map(({path}) => path)
+  }
+
+  /** Returns the archive form of a replica, and the offsets from which it is read. */
+  async function watched(receipt: Receipt): Promise<{archive: ArchiveFile; starts: number[]}> {
+    const source = (await get(receipt)).archive!
+    const starts: number[] = []
+    const read: ArchiveFile['read'] = (start, sink) => {
+      starts.push(start)
+      return source.read(start, sink)
+    }
+    return {archive: {...source, read}, starts}
+  }
+
+  function editManifest(change: (manifest: Record<string, unknown>) => object): void {
+    fs.writeFileSync(file('json'), JSON.stringify(change(JSON.parse(fs.readFileSync(file('json'), 'utf8')))))
+  }
+
+  function plantUnfinished(data: Buffer, mode = 0o600): void {
+    fs.mkdirSync(lab.at('usb/photos'), {recursive: true})
+    fs.writeFileSync(file('tar.gz.part', 'usb'), data)
+    fs.chmodSync(file('tar.gz.part', 'usb'), mode)
+  }
+
+  describe('format', () => {
+    it('an archive, its file list and its manifest are readable with plain tools', async () => {
+      await backUp()
+      expect(lab.names()).to.deep.equal(COMPLETE)
+      const manifest = JSON.parse(fs.readFileSync(file('json'), 'utf8'))
+      expect(manifest).to.include({version: 1, sha256: sha256(fs.readFileSync(file('tar.gz'))), sizeBytes: 200_000})
+      expect(manifest.fileList.sha256).to.equal(sha256(fs.readFileSync(file('files.gz'))))
+      expect(execFileSync('tar', ['-tzf', file('tar.gz')]).toString()).to.contain('./srv/photos/a.jpg')
+      expect(execFileSync('gzip', ['-dc', file('files.gz')]).toString()).to.contain('"/srv/photos/a.jpg"')
+    })
+
+    it('a manifest from before the catalog gives components, warnings and the rejection', async () => {
+      await backUp()
+      const key = SigningKey.read(lab.at('key'), false)!
+      const parts = [{name: '/srv/photos', files: 1, sizeBytes: 5}]
+      editManifest(({fileList: _list, seal: _seal, signature: _signature, summary: _summary, ...rest}) => {
+        const old = {...rest, parts, warnings: ['slow'], counts: false}
+        return {...old, signature: key.sign(old)}
+      })
+      const [listed] = (await list()).replicas
+      const {ctimeMs, size} = fs.statSync(file('tar.gz'))
+      expect(listed).to.include({isAuthentic: true, fingerprint: `${size} ${ctimeMs}`})
+      expect(listed!.receipt).to.deep.include({components: parts, warnings: ['slow'], wasRejected: true})
+      expect((await verify(listed!.receipt)).kind).to.equal('read')
+      expect(await pathsIn(listed!.receipt)).to.include('/srv/photos/a.jpg')
+    })
+
+    it('gzip is used if the default compressor is missing, but a chosen compressor is required', async () => {
+      fs.mkdirSync(lab.at('bin'))
+      fs.symlinkSync(execFileSync('sh', ['-c', 'command -v gzip']).toString().trim(), lab.at('bin/gzip'))
+      lab.env = {PATH: lab.at('bin')}
+      const chosen = await lab.open('backup', {backup: {compression: 'zstd'}})
+      expect((await failed(store(chosen, labelOf(1), lab.payload(1)))).message).to.equal('program zstd not found')
+      expect(lab.names()).to.deep.equal([])
+      const byDefault = await lab.open('backup', {backup: {compression: 'zstd', fallbackCompression: 'gzip'}})
+      await succeeded(store(byDefault, labelOf(1), lab.payload(1)))
+      expect(lab.names()).to.deep.equal(COMPLETE)
+    })
+
+    it("the copy of a guest's stream keeps its volume and notes, and has no file list", async () => {
+      const data = randomBytes(5000)
+      const facts = {volume: 'vzdump-qemu-100-2026_01_01-03_00_00.vma.lzo', notes: 'web'}
+      const original = {...labelOf(1), id: `local:backup/${facts.volume}`, sizeBytes: 4000, ...facts}
+      const {receipt} = await succeeded(copy(original, {stream: {...streamOf(data, 'vma'), isOpaque: true}}))
+      expect(receipt).to.include({id: ID, sizeBytes: 4000, ...facts})
+      expect(lab.names('usb')).to.deep.equal([`${ID}.json`, `${ID}.vma.gz`])
+      const payload = await get(receipt, 'usb')
+      expect(payload.stream).to.include({format: 'vma', isOpaque: true})
+      expect(await succeeded(contentsOf(payload))).to.deep.equal(data)
+    })
+
+    it('a file list of several gzip members is read completely', async () => {
+      const names = Array.from({length: 4000}, (_, index) => `${'ü'.repeat(100)}${index}`)
+      fs.mkdirSync(lab.at('many'))
+      for (const name of names) fs.writeFileSync(lab.at('many', name), '')
+      const tar = execFileSync('tar', ['-cf-', '-C', lab.home, './many'], {maxBuffer: Infinity})
+      const {receipt} = await succeeded(store(await lab.open(), labelOf(1), {stream: streamOf(tar)}))
+      expect((await pathsIn(receipt)).sort()).to.deep.equal(['/many', ...names.map((name) => `/many/${name}`)].sort())
+    })
+  })
+
+  describe('failed writes', () => {
+    it('a tar stream without its end is not stored', async () => {
+      const cut = {stream: streamOf(lab.tar(1).subarray(0, 100_000))}
+      expect((await failed(store(await lab.open(), labelOf(1), cut))).message).to.contain('the archive is incomplete')
+      expect(lab.names()).to.deep.equal([])
+    })
+
+    for (const code of ['ENOSPC', 'EFBIG']) {
+      it(`${code} fails a backup and a copy with no-capacity, and leaves no files`, async () => {
+        const original = await backUp()
+        const handle = await fs.promises.open(file('json'))
+        await handle.close()
+        sinon.stub(Object.getPrototypeOf(handle), 'write').rejects(Object.assign(new Error(code), {code}))
+        expect((await failed(store(await lab.open(), labelOf(2), lab.payload(2)))).kind).to.equal('no-capacity')
+        expect((await failed(copy(original))).kind).to.equal('no-capacity')
+        expect(lab.names()).to.deep.equal(COMPLETE)
+        expect(lab.names('usb')).to.deep.equal([])
+      })
+    }
+
+    it('an archive that changes before the commit is not signed', async () => {
+      const upload = await succeeded((await lab.open()).begin(labelOf(1), {isResumed: false}))
+      await succeeded(upload.write(lab.payload(1)))
+      flipByte(file('tar.gz.part'))
+      expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
+      await upload.close()
+      expect(lab.names()).to.deep.equal([])
+    })
+
+    it("a backup removes abandoned files, but not another machine's recent ones", async () => {
+      fs.mkdirSync(lab.at('backup/photos'), {recursive: true})
+      for (const run of ['ours', 'stale', 'theirs']) fs.writeFileSync(lab.at('backup/photos', `Z-${run}.tar.part`), '')
+      const now = lab.clock.now() / 1000
+      for (const run of ['ours', 'theirs']) fs.utimesSync(lab.at('backup/photos', `Z-${run}.tar.part`), now, now)
+      fs.utimesSync(lab.at('backup/photos/Z-stale.tar.part'), 0, 0)
+      lab.ownRuns.add('ours')
+      await backUp()
+      expect(lab.names()).to.deep.equal([...COMPLETE, 'Z-theirs.tar.part'])
+    })
+
+    it('a receiver that fails inside a pipeline does not make an uncompressed archive damaged', async () => {
+      const destination = await lab.open('backup', {backup: {compression: 'none'}})
+      const {receipt} = await succeeded(store(destination, labelOf(1), lab.payload(1)))
+      const {stream} = await succeeded(destination.get(receipt, ({message}) => expect.fail(message)))
+      const broken = new Writable({
+        write: (_chunk, _encoding, done) => done(Object.assign(new Error('I/O'), {code: 'EIO'})),
+      })
+      expect((await failed(stream!.read((bytes) => pipeline(bytes, broken)))).kind).to.equal('task-failed')
+    })
+  })
+
+  describe('copies', () => {
+    it('a copy has the ID, checksum and file list of its original, but is another object', async () => {
+      const original = await backUp()
+      const copied = await succeeded(copy(original))
+      expect(copied.receipt).to.deep.equal(original)
+      expect(gunzipSync(fs.readFileSync(file('files.gz', 'usb')))).to.deep.equal(
+        gunzipSync(fs.readFileSync(file('files.gz'))),
+      )
+      fs.symlinkSync(lab.at('backup'), lab.at('second-mount'))
+      const {objectId} = (await list()).replicas[0]!
+      expect(copied.objectId).to.be.a('string').and.not.equal(objectId)
+      expect((await list('second-mount')).replicas[0]!.objectId).to.equal(objectId)
+    })
+
+    it('a copy keeps to the bandwidth limit', async () => {
+      const original = await backUp()
+      const usb = await lab.open('usb', {bytesPerSecond: 50_000})
+      await succeeded(store(usb, original, await get(original), {original}))
+      const sleptMs = lab.clock.slept.reduce((sum, ms) => sum + ms, 0)
+      expect(sleptMs).to.be.closeTo(fs.statSync(file('tar.gz')).size / 50, 1)
+    })
+
+    it('an interrupted copy continues where it ended, also beyond the first sealed block', async () => {
+      const cut = 33 * 2 ** 20
+      const plain = await lab.open('backup', {backup: {compression: 'none'}})
+      const original = (await succeeded(store(plain, labelOf(1), {stream: streamOf(lab.tar(1, cut + 5000))}))).receipt
+      const {archive, starts} = await watched(original)
+      const read: ArchiveFile['read'] = (_start, sink) =>
+        streamOf(lab.tar(1).subarray(0, cut))
+          .read(sink)
+          .andThen(() => failAsync('unreachable', 'connection lost'))
+      await failed(copy(original, {archive: {...archive, read}}))
+      expect(lab.names('usb')).to.deep.equal([`${ID}.tar.part`])
+      const {receipt} = await succeeded(copy(original, {archive}))
+      expect(starts).to.deep.equal([cut])
+      expect(await verify(receipt, 'usb')).to.include({kind: 'read', checksum: original.checksum})
+    })
+
+    it('a damaged copy stays until its replacement is complete', async () => {
+      const original = await backUp()
+      const {receipt} = await succeeded(copy(original))
+      flipByte(file('tar.gz', 'usb'))
+      const archive = {...(await get(original)).archive!, read: () => failAsync<void>('unreachable', 'connection lost')}
+      await failed(copy(original, {archive}, receipt))
+      expect(lab.names('usb')).to.include.members(COMPLETE)
+      await succeeded(copy(original, undefined, receipt))
+      expect(lab.names('usb')).to.deep.equal(COMPLETE)
+      expect((await verify(receipt, 'usb')).kind).to.equal('read')
+    })
+
+    it('a damaged original is not copied', async () => {
+      const original = await backUp()
+      flipByte(file('tar.gz'))
+      expect((await failed(copy(original))).kind).to.equal('check-failed')
+      expect(lab.names('usb')).to.deep.equal([])
+    })
+  })
+
+  describe('that others can write to', () => {
+    for (const [kind, link] of [
+      ['symbolic', fs.symlinkSync],
+      ['hard', fs.linkSync],
+    ] as const) {
+      it(`a copy does not write through planted ${kind} links`, async () => {
+        const original = await backUp()
+        // A genuine prefix, so that only the link prevents resuming.
+        const victim = fs.readFileSync(file('tar.gz')).subarray(0, 10)
+        fs.writeFileSync(lab.at('victim'), victim, {mode: 0o600})
+        fs.writeFileSync(file('x'), 'evil')
+        fs.mkdirSync(lab.at('usb/photos'), {recursive: true})
+        for (const suffix of ['x.part', 'tar.gz.part', 'files.gz.part', 'json.part', 'json'])
+          link(lab.at('victim'), file(suffix, 'usb'))
+        await succeeded(copy(original))
+        expect(fs.readFileSync(lab.at('victim'))).to.deep.equal(victim)
+        expect(lab.names('usb')).to.deep.equal(COMPLETE)
+      })
+    }
+
+    it('a planted beginning of a copy is discarded', async () => {
+      const original = await backUp()
+      plantUnfinished(gzipSync('evil'))
+      const {archive, starts} = await watched(original)
+      const {checksum: _, ...withoutChecksum} = original
+      const {receipt} = await succeeded(copy(withoutChecksum, {archive}))
+      expect(starts).to.deep.equal([0])
+      expect(receipt.checksum).to.equal(original.checksum)
+    })
+
+    it('a copy is not continued in a file that others can read', async () => {
+      const original = await backUp()
+      plantUnfinished(fs.readFileSync(file('tar.gz')).subarray(0, 2), 0o666)
+      await succeeded(copy(original))
+      expect(fs.statSync(file('tar.gz', 'usb')).mode & 0o777).to.equal(0o600)
+    })
+
+    it('a link in place of the service folder is not followed', async () => {
+      const receipt = await backUp()
+      fs.renameSync(lab.at('backup/photos'), lab.at('outside'))
+      fs.symlinkSync(lab.at('outside'), lab.at('backup/photos'))
+      const destination = await lab.open()
+      await failed(destination.list({known: []}))
+      await failed(destination.delete([receipt]))
+      await failed(store(destination, labelOf(2), lab.payload(2)))
+      expect(fs.readdirSync(lab.at('outside')).sort()).to.deep.equal(COMPLETE)
+    })
+
+    it('a link in place of an archive is damage', async () => {
+      const receipt = await backUp()
+      fs.renameSync(file('tar.gz'), lab.at('outside'))
+      fs.symlinkSync(lab.at('outside'), file('tar.gz'))
+      expect((await list()).replicas[0]!.damage?.message).to.contain('is not a regular file')
+      expect((await verify(receipt)).kind).to.equal('damaged')
+    })
+
+    it('files come from the signed list without reading the archive', async () => {
+      const receipt = await backUp()
+      flipByte(file('tar.gz'))
+      expect(await pathsIn(receipt)).to.deep.equal(['/srv/photos', '/srv/photos/a.jpg'])
+    })
+
+    it('a forged file list is ignored', async () => {
+      const receipt = await backUp()
+      fs.writeFileSync(file('files.gz'), gzipSync('{"path":"/etc/shadow","type":"file"}\n'))
+      expect(await pathsIn(receipt)).to.deep.equal(['/srv/photos', '/srv/photos/a.jpg'])
+    })
+
+    it('an edited manifest is damage', async () => {
+      const receipt = await backUp()
+      editManifest((manifest) => ({...manifest, sizeBytes: 1}))
+      const [listed] = (await list()).replicas
+      expect(listed!.isAuthentic).to.equal(false)
+      expect(listed!.damage?.message).to.contain('has changed since it was written')
+      expect((await verify(receipt)).kind).to.equal('damaged')
+    })
+
+    it("another key's or another service's backup is not authentic, and verifying does not sign it", async () => {
+      const foreign = await lab.open('backup', {keyFile: 'other-key'})
+      const {receipt} = await succeeded(store(foreign, labelOf(1), lab.payload(1)))
+      await succeeded(store(await lab.open('backup', {service: 'mail'}), labelOf(2), lab.payload(2)))
+      fs.cpSync(lab.at('backup/mail'), lab.at('backup/photos'), {recursive: true})
+      expect((await verify(receipt)).kind).to.equal('read')
+      expect((await list()).replicas.map(({isAuthentic}) => isAuthentic)).to.deep.equal([false, false])
+    })
+
+    it('a swapped archive is damage, whether its unsigned manifest has the new or the old checksum', async () => {
+      const receipt = await backUp()
+      await succeeded(store(await lab.open('backup', {keyFile: 'other-key'}), labelOf(1), lab.payload(2)))
+      expect(await verify(receipt)).to.deep.equal({kind: 'damaged', message: `${ID} was replaced by another backup`})
+      editManifest((manifest) => ({...manifest, sha256: receipt.checksum}))
+      expect((await verify(receipt)).kind).to.equal('damaged')
+    })
+  })
+
+  describe('markers', () => {
+    it('listing, describing and read-only runs create nothing', async () => {
+      await list()
+      await succeeded((await lab.open()).describe())
+      fs.rmSync(lab.at('key'), {force: true})
+      const readOnly = await lab.open('backup', {folderUse: 'read'})
+      await failed(readOnly.begin(labelOf(1), {isResumed: false}))
+      await failed(readOnly.adopt!())
+      expect(fs.readdirSync(lab.home)).to.deep.equal([])
+      expect(lab.roots.size).to.equal(0)
+    })
+
+    it('another disk is refused until it is adopted, and then both disks work', async () => {
+      await succeeded(copy(await backUp()))
+      const first = (await list('usb')).medium
+      fs.renameSync(lab.at('usb'), lab.at('first-disk'))
+      const refusal = await failed((await lab.open('usb')).list({known: []}))
+      expect(isAway(refusal)).to.equal(true)
+      expect(refusal.hint).to.match(/homelab autopilot backup adopt usb$/)
+      await succeeded((await lab.open('usb')).adopt!())
+      const second = (await list('usb')).medium
+      expect(second).to.be.a('string').and.not.equal(first)
+      fs.renameSync(lab.at('usb'), lab.at('second-disk'))
+      fs.renameSync(lab.at('first-disk'), lab.at('usb'))
+      expect((await list('usb')).medium).to.equal(first)
+      fs.writeFileSync(lab.at('usb/.homelab-backups'), 'a-third-disk\n')
+      expect(isAway(await failed((await lab.open('usb')).list({known: []})))).to.equal(true)
+    })
+
+    it('a disk that disappears after a replica was opened does not make it damaged', async () => {
+      const receipt = await backUp()
+      const payload = await succeeded((await lab.open()).get(receipt, ({message}) => expect.fail(message)))
+      fs.renameSync(lab.at('backup'), lab.at('unplugged'))
+      expect(isAway(await failed(contentsOf(payload)))).to.equal(true)
+    })
+
+    it('a link in place of the marker is never written through, and adopting replaces it', async () => {
+      fs.mkdirSync(lab.at('backup'))
+      fs.symlinkSync(lab.at('victim'), lab.at('backup/.homelab-backups'))
+      await failed(store(await lab.open(), labelOf(1), lab.payload(1)))
+      await succeeded((await lab.open()).adopt!())
+      await backUp()
+      expect(fs.existsSync(lab.at('victim'))).to.equal(false)
+    })
+  })
+})

@@ -1,0 +1,223 @@
+import {expect} from 'chai'
+import {chooseBackup} from '../../../../src/autopilot/jobs/backups.js'
+import {RestoreRuns} from '../../../../src/autopilot/jobs/restore.js'
+import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
+import {runHistory, runSteps} from '../../../../src/autopilot/runs/history.js'
+import {defined} from '../../../../src/domain/defined.js'
+import {failure} from '../../../../src/domain/failure.js'
+import {DAY_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+
+describe('the backup job', () => {
+  let lab: JobLab
+  beforeEach(async () => {
+    lab = await JobLab.create()
+  })
+
+  const addGit = (): void => lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
+
+  it('retention keeps the configured number of backups, and the result and the dry run name the deleted ones', async () => {
+    const nights = [await lab.night(), await lab.night(), await lab.night()]
+    const [first, ...kept] = nights.map(({run}) => run)
+    const deleted = nights.map(({results: [result]}) => result?.ok && result.value.deleted)
+    expect(deleted).to.deep.equal([[], [], [`db-${first}`]])
+    expect(lab.primary.runs('db')).to.deep.equal(kept)
+    expect(lab.status()).to.include({state: 'ok', backup: 'ok', backupAgeSeconds: 0, sizeBytes: 100 * MIB})
+    expect(lab.status()).not.to.have.property('problem')
+    expect(await lab.alerts()).to.deep.equal([])
+
+    lab.clock.advance(DAY_MS)
+    const preview = (await lab.backups.preview(serviceNamed('db')))._unsafeUnwrap()
+    expect(preview).to.deep.equal({service: 'db', destination: 'nas/db', delete: [`db-${kept[0]}`]})
+    expect(lab.primary.runs('db')).to.deep.equal(kept)
+  })
+
+  it('a failure to prune keeps the old backups with a warning and one alert', async () => {
+    await lab.nights(2)
+    for (const operation of ['delete', 'list'] as const) {
+      lab.primary.failures = {[operation]: 'permission'}
+      const {results} = await lab.night()
+      const warnings = [`old backups were kept: cannot ${operation}`]
+      expect(results[0]).to.have.property('value').that.deep.includes({deleted: [], warnings})
+    }
+
+    expect(lab.primary.replicas).to.have.length(4)
+    expect(await lab.alerts()).to.have.length(1)
+    lab.primary.failures = {}
+    await lab.night()
+    expect(lab.primary.replicas).to.have.length(2)
+    expect(lab.findings()).to.deep.equal([])
+  })
+
+  it('a full destination is pruned before the backup is retried, but never beyond the retention policy', async () => {
+    const runs = await lab.nights(2)
+    lab.primary.capacity = 2
+    expect((await lab.night()).outcomes).to.deep.equal(['no-capacity'])
+    expect(lab.primary.runs('db')).to.deep.equal(runs)
+    lab.configureBackup({retention: {last: 1}})
+    const {outcomes, run} = await lab.night()
+    expect([outcomes, lab.primary.runs('db')]).to.deep.equal([['ok'], [run]])
+  })
+
+  it('a damaged backup that the daily reread finds does not displace an older intact one', async () => {
+    const [first, second] = await lab.nights(2)
+    await verifyTarget(lab.autopilot, lab.target(), true)
+    lab.primary.replicas[1]!.isCorrupt = true
+    lab.clock.advance(30 * DAY_MS)
+    // The first backup was read more recently, so the second one is next.
+    const read = {kind: 'read', at: lab.clock.now() - DAY_MS, sizeBytes: 100 * MIB, fingerprint: 'as written'} as const
+    lab.autopilot.catalog.observe(lab.target(), `db-${first}`, read)
+    const {run} = await lab.night()
+    expect(lab.primary.runs('db')).to.deep.equal([first, second, run])
+    expect(lab.states()).to.deep.equal(['verified', 'damaged', 'verified'])
+  })
+
+  it('a failed backup shows in the status even if the clock was ahead before', async () => {
+    lab.clock.advance(9 * DAY_MS)
+    await lab.night()
+    lab.clock.advance(-9 * DAY_MS)
+    lab.primary.failures = {write: 'task-failed'}
+    await lab.night()
+    expect(lab.status()).to.include({state: 'problem', backup: 'unverified', problem: 'cannot write'})
+  })
+
+  it('a path that was added after the last backup is a problem', async () => {
+    lab.source().components = [{name: '/srv'}]
+    await lab.night()
+    lab.configure({services: [serviceNamed('db', {paths: ['/srv/photos', '/home']})]})
+    expect(lab.status()).to.include({state: 'problem'})
+    expect(lab.status().leftOut?.map(({name}) => name)).to.deep.equal(['/home'])
+  })
+
+  it('a backup whose post hook fails is kept, but the service has a problem', async () => {
+    lab.source().cleanupFailure = failure('task-failed', 'port 443 is already allocated')
+    expect((await lab.night()).outcomes).to.deep.equal(['task-failed'])
+    expect((await lab.alerts()).join()).to.match(/^backup_failed db: db was backed up, but may still be stopped/)
+    expect(lab.status()).to.include({state: 'problem', backup: 'ok'})
+  })
+
+  it('a backup and a restore of services that share files exclude each other', async () => {
+    const folder = (name: string, path: string) => serviceNamed(name, {type: 'generic', paths: [path]})
+    const app = folder('app', '/srv/app')
+    lab.configure({services: [app, folder('all', '/srv'), folder('other', '/srv2')]})
+    expect((await lab.night()).outcomes).to.deep.equal(['ok', 'ok', 'ok'])
+    const {state} = lab
+    const restores = new RestoreRuns(lab.autopilot)
+    const order = {inPlace: true, from: (await chooseBackup(lab.autopilot, app))._unsafeUnwrap()}
+    state.addRun('backup', 'backup', ['all'])
+    state.startStep('backup', 'all')._unsafeUnwrap()
+    const refused = (await restores.restore(app, order))._unsafeUnwrapErr()
+    expect(refused.message).to.contain('a backup of all, which has the same files')
+
+    state.endStep('backup', 'all', 'ok', {})
+    state.startStep(restores.order(app, order), 'app')._unsafeUnwrap()
+    expect((await lab.night()).outcomes).to.deep.equal(['locked', 'refused', 'ok'])
+  })
+
+  it('a restore chooses the newest backup, or the newest one from before a time', async () => {
+    await lab.nights(2)
+    const [older, newest] = lab.primary.replicas.map(({receipt}) => receipt)
+    const chosen = (before?: number) =>
+      chooseBackup(lab.autopilot, serviceNamed('db'), defined({before})).match(
+        ({id}) => id,
+        ({kind}) => kind,
+      )
+    expect(await chosen()).to.equal(newest!.id)
+    expect(await chosen(newest!.time - 1)).to.equal(older!.id)
+    expect(await chosen(older!.time)).to.equal(older!.id)
+    expect(await chosen(older!.time - 1)).to.equal('not-found')
+  })
+
+  it('resuming a run repeats only the backups whose outcome is unknown', async () => {
+    addGit()
+    lab.primary.failures = {write: 'timeout'}
+    const {outcomes, run} = await lab.night()
+    const time = '2026-02-01T03:30:00.000Z'
+    expect(outcomes).to.deep.equal(['timeout', 'timeout'])
+    expect(runHistory(lab.state, 5)).to.deep.equal([
+      {run, kind: 'backup', startedAt: time, outcome: 'open', ok: 0, failed: 0, open: 2},
+    ])
+    expect(lab.status().problem).to.equal('cannot write')
+
+    lab.primary.failures = {}
+    const resume = async () => (await lab.backups.resume(run, RUN_OPTIONS))._unsafeUnwrap().results
+    expect((await resume()).map(({ok, target}) => ok && target)).to.deep.equal(['db', 'git'])
+    expect(lab.primary.replicas.map(({receipt}) => receipt.run)).to.deep.equal([run, run])
+    expect(await resume()).to.deep.equal([])
+    expect(runHistory(lab.state, 5)[0]).to.include({outcome: 'ok', ok: 2, open: 0})
+    const [step] = runSteps(lab.state, run)._unsafeUnwrap()
+    expect(step).to.include({service: 'db', outcome: 'ok', summary: `db-${run}`, startedAt: time, endedAt: time})
+  })
+
+  it('resuming a run that was killed after storing its backup does not store a second one', async () => {
+    lab.primary.failures = {write: 'timeout'}
+    const {run} = await lab.night()
+    lab.primary.failures = {}
+    lab.primary.plant('db', {run, time: lab.clock.now(), components: []})
+    await lab.backups.resume(run, RUN_OPTIONS)
+    expect(lab.primary.runs('db')).to.deep.equal([run])
+    expect(lab.status()).to.include({state: 'ok'})
+  })
+
+  it('an unknown run, or a run with a removed service, cannot be resumed', async () => {
+    expect((await lab.backups.resume('none', RUN_OPTIONS))._unsafeUnwrapErr().kind).to.equal('not-found')
+    expect(runSteps(lab.state, 'none')._unsafeUnwrapErr().kind).to.equal('not-found')
+    addGit()
+    lab.primary.failures = {write: 'timeout'}
+    const {run} = await lab.night()
+    lab.configure({services: [serviceNamed('db')]})
+    expect((await lab.backups.resume(run, RUN_OPTIONS))._unsafeUnwrapErr().message).to.contain('git')
+  })
+
+  it('a scheduled backup of a busy service is retried without an alert, until the next one replaces it', async () => {
+    const scheduled = {...RUN_OPTIONS, isScheduled: true}
+    const {services} = lab.settings
+    lab.state.addRun('other', 'update', ['db'])
+    lab.state.startStep('other', 'db')
+    const {run} = await lab.backups.start(services, scheduled)
+    expect(runHistory(lab.state, 2).find((entry) => entry.run === run)).to.include({outcome: 'open', open: 1})
+    const next = lab.backups.plan(services, true)
+    lab.state.endStep('other', 'db', 'ok', {})
+    expect((await lab.backups.resume(next, scheduled))._unsafeUnwrap().results[0]).to.include({ok: true})
+    expect((await lab.backups.resume(run, scheduled))._unsafeUnwrap().results).to.deep.equal([])
+    expect(await lab.alerts()).to.deep.equal([])
+  })
+
+  it('a service that another run has locked is skipped, and gets its status from that run', async () => {
+    addGit()
+    lab.state.addRun('other', 'backup', ['db'])
+    lab.state.startStep('other', 'db')
+    const {outcomes, run} = await lab.night()
+    expect(outcomes).to.deep.equal(['locked', 'ok'])
+    expect(runHistory(lab.state, 5).find((entry) => entry.run === run)).to.include({outcome: 'failed', failed: 1})
+    expect(lab.status().problem).to.equal(undefined)
+    expect((await lab.backups.resume('other', RUN_OPTIONS))._unsafeUnwrap().results[0]).to.include({ok: false})
+    expect(lab.state.steps('other')[0]).to.include({state: 'started'})
+  })
+
+  it('failed and successful backups are reported, but interrupted ones are not', async () => {
+    const titles: string[] = []
+    for (const write of ['task-failed', 'interrupted', undefined] as const) {
+      lab.primary.failures = defined({write})
+      await lab.night()
+      titles.push(...(await lab.messages()).map(({title}) => title))
+    }
+
+    expect(titles).to.deep.equal(['db: backup failed', 'db: backed up'])
+    expect(runHistory(lab.state, 5).map(({outcome}) => outcome)).to.have.members(['ok', 'open', 'failed'])
+  })
+
+  it('a failed update, rollback or restore test is a problem until a later one succeeds', () => {
+    const {state} = lab
+    const problemAfter = (run: string, kind: 'restore-test' | 'rollback' | 'update', outcome: 'failed' | 'ok') => {
+      state.addRun(run, kind, ['db'])
+      state.startStep(run, 'db')
+      state.endStep(run, 'db', outcome, {message: `${kind} ${run}`})
+      return lab.status().problem
+    }
+    expect(problemAfter('1', 'update', 'failed')).to.equal('update 1')
+    expect(problemAfter('2', 'rollback', 'failed')).to.equal('rollback 2')
+    expect(problemAfter('3', 'update', 'ok')).to.equal(undefined)
+    expect(problemAfter('4', 'rollback', 'ok')).to.equal(undefined)
+    expect(problemAfter('5', 'restore-test', 'failed')).to.equal('restore-test 5')
+  })
+})

@@ -1,0 +1,512 @@
+import {expect} from 'chai'
+import {chooseBackup, heldBackups} from '../../../../src/autopilot/jobs/backups.js'
+import {scanTarget} from '../../../../src/autopilot/jobs/scan.js'
+import {refreshTargets, verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
+import {runHistory} from '../../../../src/autopilot/runs/history.js'
+import {failure} from '../../../../src/domain/failure.js'
+import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+
+describe('findings and alerts', () => {
+  let lab: JobLab
+  beforeEach(async () => {
+    lab = await JobLab.create()
+  })
+
+  const shrink = (name = 'db'): void => {
+    lab.source(name).contents = {sizeBytes: lab.source(name).contents.sizeBytes / 4}
+  }
+
+  /** Makes a good backup and a much smaller one, and returns the run of the good one. */
+  async function loseData(): Promise<string> {
+    const {run} = await lab.night()
+    shrink()
+    await lab.night()
+    return run
+  }
+
+  function storePhotos(count: number): void {
+    const files = Array.from({length: count}, (_, index) => ({
+      path: `/photos/${index}.jpg`,
+      type: 'file',
+      sizeBytes: MIB,
+      modifiedAt: index,
+      sha256: `photo ${index}`,
+    }))
+    Object.assign(lab.source(), {contents: {sizeBytes: count * MIB, files}, components: [{name: '/photos'}]})
+  }
+
+  describe('notices and problems', () => {
+    it('a failure to compare file contents with the previous backup is reported, and the backup is kept', async () => {
+      storePhotos(10)
+      await lab.night()
+      lab.primary.failures = {diff: 'task-failed'}
+      await lab.night()
+      expect(lab.primary.replicas).to.have.length(2)
+      expect((await lab.alerts()).join()).to.contain('file contents were not compared with the previous backup')
+    })
+
+    it('a much smaller backup is kept and ok, sends one alert, and holds the backup from before', async () => {
+      const held = await loseData()
+      const [finding] = lab.findings()
+      const alerts = await lab.alerts()
+      expect(alerts).to.have.length(1)
+      expect(alerts[0])
+        .to.match(/^backup_notice db: The backup shrank/)
+        .and.contain(`homelab autopilot ack ${finding!.id}`)
+
+      const runs = await lab.nights(4)
+      expect(await lab.scan()).to.include({state: 'ok', sizeBytes: 25 * MIB})
+      expect(await lab.alerts()).to.deep.equal([])
+      expect(lab.primary.runs('db')).to.deep.equal([held, ...runs.slice(2)])
+      expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap().run).to.equal(runs[3])
+      expect(heldBackups(lab.autopilot, serviceNamed('db')).map(({backup}) => backup.run)).to.deep.equal([held])
+    })
+
+    it('the title of an alert names the finding, not a failed backup', async () => {
+      const titles = async () => (await lab.messages()).flatMap(({problem, title}) => (problem ? title : []))
+      lab.addCopies()
+      await loseData()
+      expect(await titles()).to.deep.equal(['db: backup is much smaller'])
+      lab.usb.replicas[0]!.damage = {message: 'it is truncated'}
+      await lab.scan()
+      expect(await titles()).to.deep.equal(['db@usb: damaged copy'])
+    })
+
+    it('two disks share a device only if they have its number at the same time', async () => {
+      lab.addCopies()
+      const kindsAfter = async (change: () => void): Promise<string[]> => {
+        lab.primary.device = -1
+        await scanTarget(lab.autopilot, lab.target())
+        change()
+        lab.usb.device = -1
+        await refreshTargets(lab.autopilot, [lab.target('db@usb')])
+        return lab.findingKinds()
+      }
+      expect(await kindsAfter(() => (lab.primary.device = -2))).to.deep.equal([])
+      expect(await kindsAfter(() => {})).to.deep.equal(['shared-disk'])
+    })
+
+    it('lost files hold the backup from before, until they are back', async () => {
+      storePhotos(100)
+      const held = (await lab.night()).run
+      storePhotos(40)
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['files-lost'])
+      expect(lab.primary.runs('db')).to.include(held)
+      expect(await lab.alerts()).to.have.length(1)
+
+      storePhotos(100)
+      const runs = await lab.nights(2)
+      expect([lab.findings(), await lab.alerts(), lab.primary.runs('db')]).to.deep.equal([[], [], runs])
+    })
+
+    it('a guest that shrinks by a tenth each night sends one alert, and holds the backup from before', async () => {
+      const held = (await lab.night()).run
+      for (let night = 0; night < 20; night++) {
+        lab.source().contents = {sizeBytes: lab.source().contents.sizeBytes * 0.9}
+        await lab.night()
+      }
+
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
+    })
+
+    it('the baseline of a guest that has stopped shrinking is released without an alert', async () => {
+      await lab.night()
+      lab.source().contents = {sizeBytes: 80 * MIB}
+      const runs = await lab.nights(12)
+      expect([await lab.alerts(), lab.primary.runs('db')]).to.deep.equal([[], runs.slice(-2)])
+    })
+
+    it('a newly excluded disk is a problem with one alert, and one more when it is included again', async () => {
+      lab.source().components = [{name: 'scsi1'}]
+      const held = (await lab.night()).run
+      lab.source().components = [{name: 'scsi1', leftOut: 'its option backup is off'}]
+      const alerts: string[] = []
+      for (let night = 0; night < 3; night++) {
+        await lab.night()
+        alerts.push(...(await lab.alerts()))
+      }
+
+      const problem = 'scsi1 is not in the backup: its option backup is off'
+      expect(alerts).to.have.length(1)
+      expect(alerts[0]).to.contain(`backup_failed db: ${problem}`)
+      expect(lab.status()).to.include({state: 'problem', backup: 'ok', problem})
+      expect(lab.primary.runs('db')).to.include(held).and.to.have.length(3)
+
+      lab.source().components = [{name: 'scsi1'}]
+      await lab.night()
+      expect((await lab.alerts()).join()).to.match(/^service_recovered db/)
+      expect(lab.status()).to.include({state: 'ok'})
+    })
+  })
+
+  describe('acknowledging', () => {
+    it('an acknowledgement closes one finding and releases only its hold', async () => {
+      await loseData()
+      const secondHeld = (await lab.night()).run
+      shrink()
+      await lab.night()
+      expect(await lab.alerts()).to.have.length(2)
+      const [first, second] = lab.findings()
+      lab.acknowledge(first!.id)._unsafeUnwrap()
+      const runs = await lab.nights(2)
+      expect(lab.findings()).to.deep.equal([second])
+      expect(lab.primary.runs('db')).to.deep.equal([secondHeld, ...runs])
+      expect(await lab.alerts()).to.deep.equal([])
+    })
+
+    it('an acknowledged problem stays silent while it lasts, and is reported again if it returns', async () => {
+      const dump = async (problem?: string) => {
+        lab.source().components = [{name: 'dump', ...(problem !== undefined && {problem})}]
+        await lab.night()
+        return [lab.status().state, (await lab.alerts()).length]
+      }
+      expect(await dump('it is empty')).to.deep.equal(['problem', 1])
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expect(await dump('it is empty')).to.deep.equal(['ok', 0])
+      expect(await dump()).to.deep.equal(['ok', 0])
+      expect(await dump('it is empty')).to.deep.equal(['problem', 1])
+    })
+
+    it('acknowledging a damaged backup does not cover damage to another one', async () => {
+      await lab.nights(2)
+      lab.primary.replicas[0]!.damage = {message: 'the first is truncated'}
+      await lab.scan()
+      await lab.alerts()
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expect(await lab.scan()).to.include({state: 'ok'})
+      lab.clock.advance(HOUR_MS)
+      lab.primary.replicas[1]!.damage = {message: 'the second is truncated'}
+      await lab.scan()
+      expect((await lab.alerts()).join()).to.match(/^backup_failed db: damaged backup: the second is truncated/)
+    })
+
+    it('acknowledging damage does not make a damaged newest backup ok', async () => {
+      await lab.nights(2)
+      lab.primary.replicas[1]!.isCorrupt = true
+      await verifyTarget(lab.autopilot, lab.target(), false)
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expect(await lab.scan()).to.include({state: 'problem', backup: 'damaged'})
+    })
+
+    it('--accept-changes acknowledges what was reported for its services, but not what it finds itself', async () => {
+      lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
+      await lab.night()
+      for (const name of ['db', 'git']) shrink(name)
+      await lab.night()
+      const [reported, other] = ['db', 'git'].map((name) => lab.findings().find(({service}) => service === name)!.id)
+      shrink()
+      lab.clock.advance(DAY_MS)
+      await lab.backups.start([serviceNamed('db')], {...RUN_OPTIONS, accept: true})
+      expect(lab.findings().map(({id}) => id))
+        .to.have.length(2)
+        .and.include(other)
+        .and.not.include(reported)
+    })
+
+    it('an unknown finding and a backup that is too old cannot be acknowledged', async () => {
+      await lab.night()
+      lab.clock.advance(3 * DAY_MS)
+      await lab.scan()
+      expect(lab.acknowledge('abcdef')._unsafeUnwrapErr().kind).to.equal('not-found')
+      expect(lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrapErr().kind).to.equal('refused')
+    })
+  })
+
+  describe('holds', () => {
+    it('a hold expires after 90 days, with one reminder a week before', async () => {
+      lab.configureBackup({maxAgeMs: 365 * DAY_MS})
+      const held = await loseData()
+      await lab.alerts()
+      const alertsAfter = async (days: number): Promise<string[]> => {
+        lab.clock.advance((days - 1) * DAY_MS)
+        await lab.night()
+        await lab.scan()
+        return lab.alerts()
+      }
+      expect(await alertsAfter(82)).to.deep.equal([])
+      expect((await alertsAfter(1)).join()).to.match(/^backup_notice db: 1 held backup will expire on 3 May/)
+      expect(await alertsAfter(6)).to.deep.equal([])
+      expect(lab.primary.runs('db')).to.include(held)
+      expect([await alertsAfter(1), await alertsAfter(1), lab.findings()]).to.deep.equal([[], [], []])
+      expect(lab.primary.runs('db')).not.to.include(held)
+    })
+
+    it('a hold outlasts its reminder by a week even if the machine was off, and the hold of a problem never expires', async () => {
+      lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
+      lab.source('git').components = [{name: 'dump'}]
+      const held = await loseData()
+      const lastGood = lab.primary.runs('git')[1]
+      lab.source('git').components = [{name: 'dump', problem: 'it is empty'}]
+      await lab.night()
+      lab.clock.advance(200 * DAY_MS)
+      await lab.scan()
+      await lab.nights(6)
+      await lab.scan()
+      expect(lab.primary.runs('db')).to.include(held)
+      await lab.night()
+      await lab.scan()
+      await lab.night()
+      expect(lab.primary.runs('db')).not.to.include(held)
+      expect(lab.primary.runs('git')).to.include(lastGood)
+    })
+
+    it('the hold of a service that was removed from the config file sends no reminder', async () => {
+      await loseData()
+      await lab.alerts()
+      lab.configure({services: [serviceNamed('git')]})
+      lab.clock.advance(85 * DAY_MS)
+      await lab.night()
+      expect(await lab.alerts()).to.deep.equal([])
+    })
+
+    it('a hold applies to the copies too', async () => {
+      lab.addCopies()
+      const held = await loseData()
+      const runs = await lab.nights(3)
+      expect(lab.usb.runs('db')).to.deep.equal([held, ...runs.slice(1)])
+    })
+
+    it('a destination that was offline for the held backup keeps its last copy from before', async () => {
+      lab.addCopies()
+      const before = (await lab.night()).run
+      lab.usb.isOffline = true
+      await loseData()
+      lab.usb.isOffline = false
+      const runs = await lab.nights(3)
+      expect(lab.usb.runs('db')).to.deep.equal([before, ...runs.slice(1)])
+    })
+
+    it('a held backup on a Proxmox storage is protected until its finding is acknowledged', async () => {
+      lab.primary.isProxmox = true
+      const held = await loseData()
+      await lab.nights(2)
+      const protectedRuns = lab.primary.replicas.flatMap(({isProtected, receipt}) => (isProtected ? receipt.run : []))
+      expect(protectedRuns).to.deep.equal([held])
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      await lab.night()
+      expect(lab.primary.runs('db')).not.to.include(held)
+      expect(lab.findings()).to.deep.equal([])
+    })
+
+    it('a backup that the user has protected stays protected after its hold is released', async () => {
+      lab.primary.isProxmox = true
+      await lab.night()
+      const [replica] = lab.primary.replicas
+      replica!.isProtected = true
+      shrink()
+      await lab.night()
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      await lab.nights(3)
+      expect(lab.primary.replicas).to.include(replica).and.to.have.length(3)
+      expect(replica).to.include({isProtected: true})
+    })
+
+    it('a scan that began before a held backup was protected does not turn that into a protection by the user', async () => {
+      lab.primary.isProxmox = true
+      const held = (await lab.night()).run
+      shrink()
+      lab.primary.during('list', () => lab.night())
+      await lab.scan()
+      await lab.scan()
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      await lab.nights(2)
+      expect(lab.primary.runs('db')).not.to.include(held)
+    })
+
+    it('findings and holds come back from the receipts after the state database is lost', async () => {
+      const held = await loseData()
+      await lab.night()
+      const findings = lab.findings()
+      await lab.loseState()
+      const runs = await lab.nights(3)
+      expect(lab.findings()).to.deep.equal(findings)
+      expect(lab.primary.runs('db')).to.deep.equal([held, ...runs.slice(1)])
+    })
+
+    it('holds come back from the copies after the state database and the backups are lost', async () => {
+      lab.addCopies()
+      const held = await loseData()
+      lab.primary.replicas = []
+      await lab.loseState()
+      const runs = await lab.nights(3)
+      expect(lab.usb.runs('db')).to.deep.equal([held, ...runs.slice(1)])
+    })
+
+    it('a guest backup that a killed run has left uninspected does not hide a loss', async () => {
+      const held = (await lab.night()).run
+      shrink()
+      lab.primary.plant('db', {run: '20260101-000000-aaaa', time: lab.clock.now() + HOUR_MS, sizeBytes: 25 * MIB})
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
+    })
+
+    it('holds come back if the backups could not be listed before the first backup without a state database', async () => {
+      const held = await loseData()
+      await lab.loseState()
+      lab.primary.failures = {list: 'unreachable'}
+      await lab.night()
+      lab.primary.failures = {}
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
+    })
+
+    it('a new machine compares its backups with those on a disk that is connected later', async () => {
+      lab.addCopies()
+      storePhotos(100)
+      const held = (await lab.night()).run
+      lab.primary.replicas = []
+      await lab.loseState()
+      storePhotos(10)
+      lab.usb.isOffline = true
+      await lab.nights(2)
+      lab.usb.isOffline = false
+      await lab.nights(4)
+      expect(lab.findingKinds()).to.deep.equal(['files-lost'])
+      expect(lab.usb.runs('db')).to.include(held)
+    })
+
+    it('the holds of a guest come back from its copies, although a Proxmox storage has no receipts', async () => {
+      lab.addCopies()
+      const held = await loseData()
+      for (const replica of lab.primary.replicas) {
+        const {id, run, sizeBytes, time} = replica.receipt
+        replica.receipt = {id, run, sizeBytes, time}
+      }
+
+      await lab.loseState()
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.usb.runs('db')).to.include(held)
+    })
+
+    it('a hold survives the loss of its row in the state database', async () => {
+      const held = await loseData()
+      lab.database.run(`update findings set finding = '{'`)
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
+    })
+
+    it('the first backup after the state database is lost is compared with the stored ones', async () => {
+      const [, held] = await lab.nights(2)
+      await lab.loseState()
+      shrink()
+      await lab.nights(3)
+      expect(lab.findingKinds()).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
+    })
+  })
+
+  describe('the age of backups', () => {
+    it('a daily backup is too old after two days and six hours', async () => {
+      lab.configure({services: [serviceNamed('db'), serviceNamed('photos', {backup: false})]})
+      expect([lab.status().backup, lab.status('photos').backup]).to.deep.equal(['missing', 'off'])
+      const {run} = await lab.night()
+      lab.clock.advance(2 * DAY_MS + 6 * HOUR_MS - 1000)
+      expect(lab.status()).to.include({backup: 'unknown', state: 'unknown'})
+      expect(await lab.scan(0)).to.include({backup: 'ok', state: 'ok'})
+      const scanned = {what: `backup db-${run}`, where: 'nas', at: new Date(lab.clock.now()).toISOString()}
+      expect(lab.status().evidence).to.deep.include(scanned)
+      lab.clock.advance(1000)
+      expect(lab.status().backup).to.equal('stale')
+      lab.clock.advance(-5 * DAY_MS)
+      expect(lab.status()).to.include({backup: 'unverified'})
+      expect(lab.status().problem).to.contain('check the clocks')
+    })
+
+    it('a weekday backup from Friday is not too old before Tuesday', async () => {
+      lab.configureBackup({schedule: 'mon..fri 03:30'})
+      lab.clock.advance(-DAY_MS)
+      await lab.backUp()
+      lab.clock.advance(3.5 * DAY_MS)
+      expect(await lab.scan()).to.include({backup: 'ok'})
+      lab.clock.advance(DAY_MS)
+      expect(await lab.scan()).to.include({backup: 'stale'})
+    })
+
+    it('an offline source sends no alert until its backup is too old, then one, and one when it recovers', async () => {
+      await lab.night()
+      lab.source().failure = failure('unreachable', 'the laptop is asleep')
+      const statesAndAlerts: string[] = []
+      for (let night = 0; night < 5; night++) {
+        await lab.night()
+        statesAndAlerts.push((await lab.scan()).state, ...(await lab.alerts()).map((text) => text.split('\n')[0]!))
+      }
+
+      const alert = 'backup_stale db: the last backup is from 1 Feb, 03:30 UTC: the laptop is asleep'
+      expect(statesAndAlerts).to.deep.equal(['ok', 'ok', 'problem', alert, 'problem', 'problem'])
+      lab.source().failure = undefined
+      await lab.night()
+      expect((await lab.alerts()).join()).to.match(/^service_recovered db/)
+      expect(lab.status()).to.include({state: 'ok'})
+    })
+
+    it('a weekly copy is too old after two missed weeks, not after one', async () => {
+      lab.addCopies({schedule: 'sun 12:00'})
+      await lab.night()
+      lab.clock.advance(8.5 * HOUR_MS)
+      await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      lab.usb.isOffline = true
+      await lab.nights(13)
+      expect([(await lab.scan()).state, await lab.alerts()]).to.deep.equal(['ok', []])
+      await lab.nights(2)
+      expect(lab.findingKinds()).to.deep.equal(['backup-too-old'])
+    })
+
+    it('a new disk sends no alert before its first copy, and does not resolve an overdue copy', async () => {
+      lab.addCopies()
+      await lab.nights(4)
+      Object.assign(lab.usb, {medium: 'second disk', replicas: []})
+      await lab.scan()
+      expect(await lab.alerts()).to.deep.equal([])
+
+      lab.usb.isOffline = true
+      await lab.nights(3)
+      expect(await lab.alerts()).to.have.length(1)
+      Object.assign(lab.usb, {medium: 'third disk', isOffline: false})
+      await lab.scan()
+      expect([lab.findingKinds(), await lab.alerts()]).to.deep.equal([['backup-too-old'], []])
+    })
+
+    it('the max_age of a service overrides that of the backup section', async () => {
+      lab.configureBackup({maxAgeMs: 5 * DAY_MS})
+      lab.configure({services: [serviceNamed('db'), serviceNamed('laptop', {maxAgeMs: 14 * DAY_MS})]})
+      await lab.night()
+      const staleAfter = async (days: number): Promise<string[]> => {
+        lab.clock.advance(days * DAY_MS)
+        await lab.scan()
+        return lab.findings().map(({service}) => service)
+      }
+      expect([await staleAfter(5), await staleAfter(9), await staleAfter(1)]).to.deep.equal([
+        [],
+        ['db'],
+        ['db', 'laptop'],
+      ])
+    })
+
+    it('a service whose first backup never succeeds is reported by its age too', async () => {
+      lab.primary.isOffline = true
+      await lab.night()
+      await lab.scan()
+      expect(await lab.alerts()).to.deep.equal([])
+      await lab.nights(3)
+      await lab.scan()
+      expect((await lab.alerts()).join()).to.match(/^backup_stale db: there is no backup yet: nas is offline/)
+    })
+
+    it('missed backups stay open through failed retries without an alert, until a retry succeeds', async () => {
+      lab.primary.isOffline = true
+      const {run} = await lab.night()
+      for (let retry = 0; retry < 3; retry++) await lab.backups.resume(run, RUN_OPTIONS)
+      expect(runHistory(lab.state, 1)[0]).to.include({run, outcome: 'open', open: 1})
+      lab.primary.isOffline = false
+      await lab.backups.resume(run, RUN_OPTIONS)
+      expect(runHistory(lab.state, 1)[0]).to.include({run, outcome: 'ok', ok: 1})
+      expect(await lab.alerts()).to.deep.equal([])
+    })
+  })
+})

@@ -1,0 +1,167 @@
+import {expect} from 'chai'
+import {chooseBackup} from '../../../../src/autopilot/jobs/backups.js'
+import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
+import type {FailureKind} from '../../../../src/domain/failure.js'
+import {DAY_MS, JobLab, MIB, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+
+describe('the copy job', () => {
+  let lab: JobLab
+  beforeEach(async () => {
+    lab = await JobLab.create()
+    lab.addCopies()
+  })
+
+  const due = (pauseMs?: number): string[] => lab.copies.due(pauseMs).map(({name}) => name)
+  const copyState = async (budgetBytes?: number) => (await lab.scan(budgetBytes)).copies?.[0]?.state
+
+  it('each backup is copied once, and the copies have their own retention policy', async () => {
+    lab.addCopies({}, {retention: {last: 3}})
+    const runs = await lab.nights(4)
+    expect([lab.primary.runs('db'), lab.usb.runs('db')]).to.deep.equal([runs.slice(2), runs.slice(1)])
+    expect(due()).to.deep.equal([])
+    const {results} = await lab.copies.start([lab.target('db@usb')], RUN_OPTIONS)
+    expect(results[0]).to.have.nested.property('value.isNew', false)
+    expect(await lab.scan()).to.include({state: 'ok'})
+  })
+
+  it('a destination with prune: false keeps every copy', async () => {
+    lab.addCopies({prune: false})
+    const runs = await lab.nights(4)
+    expect(lab.usb.runs('db')).to.deep.equal(runs)
+  })
+
+  it('a backup that turns out to be damaged is not copied, and one alert reports it', async () => {
+    lab.clock.advance(DAY_MS)
+    await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+    lab.primary.replicas[0]!.isCorrupt = true
+    const {results} = await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+    expect(results[0]).to.have.nested.property('error.kind', 'check-failed')
+    expect([lab.usb.replicas, lab.states()]).to.deep.equal([[], ['damaged']])
+    const alerts = await lab.alerts()
+    expect(alerts).to.have.length(1)
+    expect(alerts[0]).to.match(/^backup_failed db: damaged backup/)
+  })
+
+  it('a guest backup that someone has put next to the inspected ones is not copied and signed', async () => {
+    const {run} = await lab.night()
+    lab.primary.plant('db', {time: lab.clock.now() + 1, sizeBytes: 100 * MIB}, {isVerified: true})
+    await lab.scan()
+    expect(due()).to.deep.equal([])
+    await lab.copies.start([lab.target('db@usb')], RUN_OPTIONS)
+    expect(lab.usb.runs('db')).to.deep.equal([run])
+  })
+
+  it('an older backup is not copied again because the newest one is damaged', async () => {
+    await lab.nights(2)
+    lab.primary.replicas[1]!.isCorrupt = true
+    await verifyTarget(lab.autopilot, lab.target(), false)
+    expect(due()).to.deep.equal([])
+    lab.usb.replicas[0]!.isCorrupt = true
+    await verifyTarget(lab.autopilot, lab.target('db@usb'), true)
+    expect(due()).to.deep.equal(['db@usb'])
+  })
+
+  it('a restore uses the copy of a damaged backup instead of an older backup', async () => {
+    const [, run] = await lab.nights(2)
+    lab.primary.replicas[1]!.damage = {message: 'it is truncated'}
+    expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap()).to.include({run, place: 'usb'})
+  })
+
+  it('a damaged copy of the newest backup is replaced', async () => {
+    const {run} = await lab.night()
+    lab.usb.replicas[0]!.damage = {message: 'it is truncated'}
+    expect(await copyState()).to.equal('damaged')
+    await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+    expect(lab.usb.runs('db')).to.deep.equal([run])
+    expect(await lab.scan()).to.include({state: 'ok'})
+  })
+
+  it('a new copy does not resolve the finding about an older damaged one', async () => {
+    await lab.night()
+    const [damaged] = lab.usb.replicas
+    damaged!.damage = {message: 'it is truncated'}
+    await lab.night()
+    expect((await lab.alerts()).join()).to.match(/^backup_failed db@usb: damaged copy in usb: it is truncated/)
+    await lab.night()
+    expect(await lab.alerts()).to.deep.equal([])
+    expect(lab.status()).to.include({state: 'problem'})
+    lab.usb.remove(damaged!)
+    await lab.night()
+    expect((await lab.alerts()).join()).to.match(/^service_recovered db@usb/)
+    expect(lab.status()).to.include({state: 'ok'})
+  })
+
+  it('a copy that fails its check is retried after a day, and any other after the usual pause', async () => {
+    await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+    const dueAfter = async (write: FailureKind, minutes: number) => {
+      lab.usb.failures = {write}
+      await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      lab.clock.advance(minutes * MINUTE_MS)
+      return due(15 * MINUTE_MS).length
+    }
+    expect(await dueAfter('unreachable', 14)).to.equal(0)
+    expect(await dueAfter('unreachable', 15)).to.equal(1)
+    expect(await dueAfter('check-failed', 23 * 60)).to.equal(0)
+    expect(await dueAfter('check-failed', 24 * 60)).to.equal(1)
+  })
+
+  it('a copy that predates the state database is read, and read again whenever someone writes to it', async () => {
+    await lab.night()
+    await lab.loseState()
+    const copy = lab.usb.replicas[0]!
+    expect(await copyState()).to.equal('ok')
+    Object.assign(copy, {isCorrupt: true, fingerprint: 'overwritten'})
+    expect(await copyState()).to.equal('damaged')
+    copy.isCorrupt = false
+    expect(await copyState()).to.equal('damaged')
+    copy.fingerprint = 'replaced'
+    expect(await copyState()).to.equal('ok')
+  })
+
+  it('all changed copies are read, but no large ones while a user waits', async () => {
+    await lab.nights(2)
+    for (const copy of lab.usb.replicas) copy.fingerprint = 'touched'
+    lab.usb.replicas[0]!.isCorrupt = true
+    expect(await copyState(10 * MIB)).to.equal('unknown')
+    expect(lab.states('db@usb')).to.deep.equal(['unverified', 'unverified'])
+    expect(await copyState()).to.equal('ok')
+    expect(lab.states('db@usb')).to.deep.equal(['verified', 'damaged'])
+    expect(lab.status()).to.include({state: 'problem'})
+  })
+
+  it('an offline destination does not fail the backup, and sends one alert when its copy is too old', async () => {
+    await lab.night()
+    lab.usb.isOffline = true
+    const {results} = await lab.night()
+    expect(results[0]).to.have.deep.nested.property('value.warnings', ['not copied to usb: usb is offline'])
+    expect(await lab.scan()).to.include({state: 'unknown'})
+    expect(await lab.alerts()).to.deep.equal([])
+
+    const alerts: string[] = []
+    for (let night = 0; night < 4; night++) {
+      await lab.night()
+      await lab.scan()
+      alerts.push(...(await lab.alerts()))
+    }
+
+    expect(alerts).to.have.length(1)
+    expect(alerts[0]).to.match(/^backup_stale db@usb: the last copy in usb is from 1 Feb, 03:30.*usb is offline/)
+    expect(lab.status()).to.include({state: 'problem'})
+  })
+
+  it('a destination with max_age may be offline for that long and still be ok', async () => {
+    lab.addCopies({}, {maxAgeMs: 7.5 * DAY_MS})
+    await lab.night()
+    lab.usb.isOffline = true
+    await lab.nights(7)
+    expect(await lab.scan()).to.include({state: 'ok'})
+    expect(await lab.alerts()).to.deep.equal([])
+    await lab.night()
+    expect(await lab.scan()).to.include({state: 'problem'})
+    expect((await lab.alerts()).join()).to.match(/^backup_stale db@usb/)
+
+    lab.usb.isOffline = false
+    await lab.night()
+    expect(await lab.scan()).to.include({state: 'ok'})
+  })
+})

@@ -1,0 +1,77 @@
+import {expect} from 'chai'
+import {errAsync, okAsync} from 'neverthrow'
+import type {RestoreContext, RestoreFailure, Restorer} from '../../../src/autopilot/catalog/restorer.js'
+import type {Backup} from '../../../src/autopilot/catalog/selection.js'
+import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
+import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import {failure} from '../../../src/domain/failure.js'
+import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {FakeClock} from '../../helpers/fake-clock.js'
+import {memoryDatabase} from '../../helpers/memory-database.js'
+import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+
+const DB: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
+const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'db', state: 'verified'}
+const BEFORE = {wasRunning: true, tasks: []}
+const CUT: RestoreFailure = {...failure('task-failed', 'no space'), isPartial: true}
+
+describe('restore runs', () => {
+  let autopilot: StubAutopilot
+  let runs: RestoreRuns
+  let clock: FakeClock
+  let restore: Restorer['restore']
+  let seen: RestoreContext['progress'] | undefined
+
+  const succeed: Restorer['restore'] = ({backup}, {progress}) => {
+    seen = progress
+    return okAsync({summary: `restored ${backup.id}`})
+  }
+  const failHalfway: Restorer['restore'] = (_request, {onProgress}) => {
+    onProgress({staged: 'local:backup/x'})
+    onProgress({before: BEFORE})
+    return errAsync(CUT)
+  }
+
+  beforeEach(async () => {
+    const drivers = class {
+      source = () => ({restore})
+    }
+    clock = new FakeClock()
+    const settings = {...DEFAULTS, services: [DB]}
+    autopilot = new StubAutopilot({database: await memoryDatabase(), drivers, settings, timing: clock})
+    runs = new RestoreRuns(autopilot)
+    seen = undefined
+  })
+
+  it('a partial restore stays open, even after an attempt that changes nothing, and resumes with its progress', async () => {
+    const order = {inPlace: true, from: BACKUP}
+    restore = failHalfway
+    await runs.restore(DB, order)
+    restore = () => errAsync(failure('permission', 'denied'))
+    expect((await runs.restore(DB, order))._unsafeUnwrapErr()).to.include({isPartial: true})
+    restore = succeed
+    await runs.restore(DB, order)
+    expect(seen).to.deep.equal({before: BEFORE, staged: 'local:backup/x'})
+    expect(autopilot.state.openRestores('db')).to.deep.equal([])
+  })
+
+  it('a restore of another backup replaces a partial one, and inherits only the state of the guest', async () => {
+    restore = failHalfway
+    await runs.restore(DB, {inPlace: true, from: BACKUP})
+    clock.advance(1000)
+    restore = succeed
+    await runs.restore(DB, {inPlace: true, from: {...BACKUP, id: 'b0'}})
+    expect(seen).to.deep.equal({before: {...BEFORE, isPartial: true}})
+    expect(autopilot.state.openRestores('db')).to.deep.equal([])
+  })
+
+  it('an order that an earlier version recorded can be resumed', async () => {
+    const run = runs.plan([DB])
+    const from = {...BACKUP, trust: 'signed', parts: [{name: 'scsi0'}]}
+    autopilot.state.setProgress(run, 'db', {from, inPlace: true, hasBegun: true, before: BEFORE})
+    restore = succeed
+    const {results} = (await runs.resume(run, {parallel: 1, signal: autopilot.signal}))._unsafeUnwrap()
+    expect(results[0]).to.have.nested.property('value.summary', 'restored b1')
+    expect(seen).to.deep.equal({before: BEFORE})
+  })
+})

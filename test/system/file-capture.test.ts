@@ -338,6 +338,11 @@ describe('capturing the files of a service', () => {
       expect(namesWith('leftOut', captured)).to.deep.equal(['home/app.sql'])
     })
 
+    it('a live database that pre reads is not mistaken for a dump in another folder', async () => {
+      const pre = `echo row >>${folder}/live.db; cat ${folder}/live.db >${source}/good.sql`
+      expect(namesWith('leftOut', await night(pre))).to.deep.equal([])
+    })
+
     it('are reported if they are excluded', async () => {
       fs.mkdirSync(at('source/scratch'))
       const pre = `cd ${source}; echo data >scratch/db.sql; echo data >good.sql`

@@ -103,9 +103,9 @@ export function dumpComponents(
   })
 }
 
-/** Returns the real paths of the files that `pre` names and has just written, wherever they are. */
+/** Returns the real paths of the dumps that `pre` names and has just written, wherever they are. */
 export function hookOutputs({host, pre = ''}: ServiceSettings, startedAt: number, programs: Programs): Async<string[]> {
-  const words = pre.split(WORD_SEPARATOR).filter((word) => /\w$/.test(word) && !/^-|\.log$/.test(word))
+  const words = pre.split(WORD_SEPARATOR).filter((word) => DUMP.test(word) && !word.startsWith('-'))
   return query(OUTPUTS, [String(startedAt - 1), ...words], host, programs)
 }
 

@@ -23,7 +23,7 @@ interface Known {
   readonly realPaths: readonly string[]
   /** The components of the previous backup. */
   readonly previous: readonly Component[]
-  /** The files named in the `pre` hook that it has written. */
+  /** The dumps named in the `pre` hook that it has written. */
   readonly hookOutputs: readonly string[]
 }
 

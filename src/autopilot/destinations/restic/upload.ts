@@ -146,7 +146,9 @@ function upload(
       const tags = [...withSignature(record, backupTags(service, receipt, contents), key)]
       yield* repository.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
       const expected = identityOf({...record, tags})
-      const signed = (yield* repository.snapshots()).find((snapshot) => identityOf(snapshot) === expected)
+      // The damaged snapshot that this one replaces has the same contents, time and tags.
+      const candidates = (yield* repository.snapshots()).filter(({id}) => id !== replaces?.id)
+      const signed = candidates.find((snapshot) => identityOf(snapshot) === expected)
       if (signed === undefined) return fail('task-failed', `the repository has no new backup of ${service}`)
       uncommitted.delete(record.id)
       uncommitted.add(signed.id)

@@ -1,19 +1,20 @@
 /**
- * Measures start-up and requests, everything in one run, as multiples of `node -e 0`: absolute times say more about the machine than about the program.
+ * Runs the benchmarks. Times are given as ratios, because absolute times say more about the machine than about the program.
  *
- *     npm run bench                      the table
- *     npm run bench -- --runs 31         more runs, calmer medians (15)
- *     npm run bench -- --check           exit 1 when a measurement is over its target
- *     npm run bench -- --against COMMIT  only `vm list`, here and as it was at that commit, in turns
+ *     npm run bench                      everything
+ *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
+ *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
+ *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
+ *     npm run bench -- --check           exit 1 if a measurement is over its target
+ *     npm run bench -- --runs 31         client: more runs for steadier medians (default: 15)
+ *     npm run bench -- --against COMMIT  client: only `vm list`, alternating with the version at that commit
+ *     npm run bench -- --scale 0.05      backups: smaller data for a quick trial; the targets assume scale 1
  *
- * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are taken out of the environment: they cost every Node process more than what is measured here.
+ * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`.
+ * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are removed from the environment, because they slow down the start of every Node process.
  */
-import 'reflect-metadata'
-import * as x509 from '@peculiar/x509'
 import {spawn, spawnSync} from 'node:child_process'
-import {webcrypto, X509Certificate} from 'node:crypto'
 import fs from 'node:fs'
-import https from 'node:https'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
@@ -24,12 +25,20 @@ import {benchAgainst} from './bench-against.mjs'
 import {benchPlacement} from './bench-placement.mjs'
 import {benchSimulator} from './bench-simulator.mjs'
 import {benchUpload} from './bench-upload.mjs'
+import {benchBackups, SCENARIO_NAMES} from './bench/backups.mjs'
+import {certificate, recordingProxy, serve} from './bench/servers.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
 const homelab = path.join(root, 'bin/run.js')
 const standalone = path.join(root, 'release/homelab')
-const {values: options} = parseArgs({
-  options: {against: {type: 'string'}, check: {type: 'boolean'}, runs: {default: '15', type: 'string'}},
+const {positionals, values: options} = parseArgs({
+  allowPositionals: true,
+  options: {
+    against: {type: 'string'},
+    check: {type: 'boolean'},
+    runs: {default: '15', type: 'string'},
+    scale: {default: '1', type: 'string'},
+  },
 })
 const runs = Number(options.runs)
 
@@ -118,52 +127,6 @@ function json(args) {
 
 /** The same without blocking, for commands that talk to a server in this process. */
 const finished = (args) => timed([process.execPath, homelab, ...args])
-
-async function certificate() {
-  const keys = await webcrypto.subtle.generateKey({name: 'ECDSA', namedCurve: 'P-256'}, true, ['sign', 'verify'])
-  x509.cryptoProvider.set(webcrypto)
-  const made = await x509.X509CertificateGenerator.createSelfSigned({
-    extensions: [new x509.SubjectAlternativeNameExtension([{type: 'ip', value: '127.0.0.1'}])],
-    keys,
-    name: 'CN=bench',
-    notAfter: new Date(Date.now() + 86_400_000),
-    notBefore: new Date(Date.now() - 86_400_000),
-    serialNumber: '01',
-    signingAlgorithm: {hash: 'SHA-256', name: 'ECDSA'},
-  })
-  const cert = made.toString('pem')
-  const pkcs8 = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey)).toString('base64')
-  return {
-    cert,
-    fingerprint: new X509Certificate(cert).fingerprint256,
-    key: `-----BEGIN PRIVATE KEY-----\n${pkcs8}\n-----END PRIVATE KEY-----\n`,
-  }
-}
-
-async function serve({cert, key}, handler) {
-  const server = https.createServer({cert, key}, handler)
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve))
-  return {server, url: `https://127.0.0.1:${server.address().port}`}
-}
-
-/** Passes everything on to another server and keeps what was asked. */
-function passingOn(target, asked) {
-  return (request, response) => {
-    asked.push(`${request.method} ${request.url.replace('/api2/json', '').replace(/\?.*/, '')}`)
-    const onward = https.request(target + request.url, {
-      agent: false,
-      headers: request.headers,
-      method: request.method,
-      rejectUnauthorized: false,
-    })
-    onward.on('response', (answer) => {
-      response.writeHead(answer.statusCode, answer.statusMessage, answer.headers)
-      answer.pipe(response)
-    })
-    onward.on('error', () => response.destroy())
-    request.pipe(onward)
-  }
-}
 
 /** /cluster/resources of a large cluster, as Proxmox VE writes it. */
 function largeCluster() {
@@ -311,7 +274,7 @@ async function requests(asked) {
   console.log(`\nRequests\n\n${table([['', 'all', 'of them waiting', ''], ...rows])}`)
 }
 
-async function main() {
+async function benchClient() {
   spawnSync(process.execPath, [path.join(root, 'scripts/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
   const {version} = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
@@ -325,7 +288,7 @@ async function main() {
   const started = json(['simulator', 'start', '--name', 'bench', '--fixture', 'demo', '--speed', 'instant'])
   const own = await certificate()
   const asked = []
-  const counted = await serve(own, passingOn(started.url, asked))
+  const counted = await serve(own, recordingProxy(started.url, asked))
   const body = largeCluster()
   const canned = await serve(own, (_, response) =>
     response
@@ -367,13 +330,26 @@ async function main() {
     counted.server.close()
     canned.server.close()
     json(['simulator', 'stop', '--name', 'bench'])
-    fs.rmSync(scratch, {force: true, recursive: true})
   }
 
   missed += await benchPlacement()
   missed += await benchSimulator()
   missed += await benchUpload()
+}
+
+async function main() {
+  const known = ['client', 'backups', ...SCENARIO_NAMES]
+  const unknown = positionals.find((name) => !known.includes(name))
+  if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
+  const scale = Number(options.scale)
+  if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
+
+  const defaults = options.against === undefined ? ['client', 'backups'] : ['client']
+  const chosen = positionals.length > 0 ? positionals : defaults
+  if (chosen.includes('client')) await benchClient()
+  const scenarios = SCENARIO_NAMES.filter((name) => chosen.includes('backups') || chosen.includes(name))
+  if (scenarios.length > 0) missed += await benchBackups(scenarios, scale)
   if (options.check && missed > 0) process.exitCode = 1
 }
 
-await main()
+await main().finally(() => fs.rmSync(scratch, {force: true, recursive: true}))

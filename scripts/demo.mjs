@@ -33,7 +33,7 @@ const demos = {
     const mailbox = await startMailServer()
     try {
       await homelab('simulator start --name demo --fixture demo --speed 40')
-      await homelab(`autopilot init --root ${join(folder, 'backups')}`)
+      await homelab(`autopilot init --backend files --root ${join(folder, 'backups')}`)
       addFolderAndMail(mailbox.port)
       await homelab('autopilot backup run db dns photos')
       await withoutDisk(() => homelab('autopilot backup run photos', [10]))

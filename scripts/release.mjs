@@ -61,8 +61,8 @@ Installed-Size: ${kibibytes}
 Section: admin
 Priority: optional
 Depends: libc6
-Recommends: ca-certificates, openssh-client, zstd
-Suggests: restic, sqlite3
+Recommends: ca-certificates, openssh-client, restic, zstd
+Suggests: sqlite3
 Description: ${description}
  A command-line client for Proxmox VE, an autopilot for backups, updates and
  monitoring, and a simulated cluster for trying both.

@@ -1,5 +1,7 @@
 /** Installs and downloads everything that the system tests need, because they run without a network. */
 import {spawnSync} from 'node:child_process'
+import {existsSync} from 'node:fs'
+import {fileURLToPath} from 'node:url'
 
 import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
 
@@ -52,6 +54,14 @@ if (left.length > 0) {
     `The system tests need ${left.join(', ')}. Install: ${left.map((it) => PACKAGES[it]).join(' ')}\n`,
   )
   process.exitCode = 1
+}
+
+// Debian's restic is too old for `repair packs`. Without micromamba, the tests use only the restic on the PATH.
+const currentRestic = fileURLToPath(new URL('../node_modules/.cache/restic', import.meta.url))
+if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {
+  const args = ['create', '--yes', '--quiet', '--prefix', currentRestic, '--channel', 'conda-forge', 'restic']
+  if (spawnSync('micromamba', args, {stdio: ['ignore', 'ignore', 'inherit']}).status !== 0)
+    process.stderr.write('Cannot install a current restic. The tests use only the one on the PATH.\n')
 }
 
 runtimeFor(HOST_ARCH)

@@ -84,6 +84,22 @@ const ROUTES = [
     ],
   },
   {
+    route: 'GET /api/v1/transfers',
+    summary: 'Returns the progress of running backups, copies, restores and verifications.',
+    details: [
+      'The list includes transfers that other processes have started, and is renewed every five seconds. Figures that are not known are omitted.',
+      fields([
+        ['name', 'Name of the service, or `SERVICE@DESTINATION` for a copy.'],
+        ['action', 'Current activity, such as `backing up` or `verifying`.'],
+        ['bytes', 'Bytes that this activity has processed.'],
+        ['totalBytes', 'Bytes that this activity has to process in total.'],
+        ['isEstimate', '`true` if the total is an estimate, such as the size of the previous backup.'],
+        ['bytesPerSecond', 'Average rate in the last five minutes.'],
+        ['remainingSeconds', 'Remaining time at that rate.'],
+      ]),
+    ],
+  },
+  {
     route: 'GET /api/v1/estimate',
     summary: 'Estimates how much storage the backups need.',
     details: [
@@ -94,7 +110,7 @@ const ROUTES = [
     route: 'GET /api/v1/events',
     summary: 'Streams changes of services and runs as server-sent events.',
     details: [
-      'In the event stream, a `service` event contains an entry of the service list, and a `run` event contains an entry of the run list. The daemon sends an empty comment every 15 seconds to keep the event stream open.',
+      'In the event stream, a `service` event contains an entry of the service list, and a `run` event contains an entry of the run list. A `transfers` event contains the list of transfers. The daemon sends an empty comment every 15 seconds to keep the event stream open.',
     ],
   },
   {

@@ -6,6 +6,7 @@ import type {WaitOptions} from '../services/operation/wait-options.js'
 import type {Catalog} from './catalog/catalog.js'
 import type {Drivers} from './catalog/source.js'
 import type {Programs} from './programs/program.js'
+import type {TransferStatus} from './settings/transfer.js'
 import type {AutopilotSettings} from './settings/settings.js'
 import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
@@ -23,6 +24,10 @@ export interface Installation {
   readonly drivers: new (autopilot: Autopilot) => Drivers
   /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
   readonly cacheFolder?: string
+  /** Folder in which processes share the progress of their transfers. */
+  readonly progressFolder?: string
+  /** Called once per second while transfers are running, and with an empty list after the last one. */
+  readonly onProgress?: (transfers: readonly TransferStatus[]) => void
   /** The `--file` for commands in alerts. Absent if the config file is at a default path. */
   readonly customFile?: string
   readonly programs: Programs

@@ -26,9 +26,9 @@ const TANK: FixtureStorage = {
   ...{storage: 'tank', type: 'zfspool', content: ['images'], totalBytes: 2 ** 40, options: {pool: 'tank'}},
 }
 const MOST_HOURS = 48
-/** The cluster is examined at every fifth health check. Nothing else in the autopilot waits as long for its next round. */
-const INTERVAL_MS = 5 * 60_000
-const LONG_MS = 4 * INTERVAL_MS
+/** The pause between two examinations. Nothing else in the autopilot waits about as long for its next round. */
+const RECHECK_SECONDS = 300
+const PAUSE_MS = [0.8 * RECHECK_SECONDS * 1000, RECHECK_SECONDS * 1000] as const
 
 describe('what doctor finds while the autopilot runs', () => {
   let cluster: TestCluster
@@ -56,7 +56,7 @@ describe('what doctor finds while the autopilot runs', () => {
         services: [],
         uplink: [],
         failureThreshold: 1,
-        intervalMs: INTERVAL_MS,
+        intervalMs: 60_000,
       },
     }
     autopilot = new StubAutopilot({
@@ -65,7 +65,7 @@ describe('what doctor finds while the autopilot runs', () => {
       connect: async () => ok(pveFor(cluster, clock)),
     })
     running = new Daemon(autopilot, () => {}).run(stop.signal)
-    await clock.asleep(LONG_MS)
+    await clock.asleep(...PAUSE_MS)
   })
   afterEach(() => cluster.simulator.reset())
   after(async () => {
@@ -74,11 +74,11 @@ describe('what doctor finds while the autopilot runs', () => {
     await cluster.stop()
   })
 
-  /** Returns what the autopilot reports within the next hour. */
-  const news = async (): Promise<string[]> => {
-    await cluster.simulator.advance(HOUR_SECONDS)
+  /** Returns what the autopilot reports after some time; by default, at the next full examination. */
+  const news = async (seconds = HOUR_SECONDS): Promise<string[]> => {
+    await cluster.simulator.advance(seconds)
     clock.wake()
-    await clock.asleep(LONG_MS)
+    await clock.asleep(...PAUSE_MS)
     await autopilot.part(Outbox).deliver()
     return messages
       .splice(0)
@@ -145,6 +145,22 @@ describe('what doctor finds while the autopilot runs', () => {
     cluster.requests.length = 0
     await news()
     expect(cluster.requests.filter(({path}) => path.endsWith('/cluster/ceph/status'))).to.have.length(1)
+  })
+
+  it('repeats only the checks with open findings between full examinations, and costly ones less often', async () => {
+    const locked = 'git: locked (backup), but no task is running'
+    await fault({kind: 'lock', vmid: 101})
+    expect(await news()).to.include(`cluster_problem ${locked}`)
+    await cluster.simulator.faults.clear()
+    const count = (ending: string): number => cluster.requests.filter(({path}) => path.endsWith(ending)).length
+    cluster.requests.length = 0
+    expect(await news(RECHECK_SECONDS)).to.deep.equal([`service_recovered ${locked}`])
+    expect(['/config', '/content', '/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0, 0, 0])
+
+    await run('proxmox', 'job', 'create', '--all', '--storage', 'nas', '--schedule', '02:00')
+    expect(await news(RECHECK_SECONDS)).to.deep.equal([])
+    expect((await news(2 * RECHECK_SECONDS)).join()).to.match(/^service_recovered .*: not in a backup job$/)
+    expect(['/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0])
   })
 
   const CAUSES: Readonly<Record<string, () => Promise<unknown>>> = {

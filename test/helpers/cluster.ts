@@ -13,12 +13,12 @@ import {outside} from '../../src/cli/process/outside.js'
 
 export interface SentRequest {
   readonly method: string
-  /** Below `/api2/json`, with the query. */
+  /** Below `/api2/json`, without the query. */
   readonly path: string
 }
 
 /** What to do to a request instead of passing it on; undefined lets it through. */
-export type Meddle = (request: SentRequest) => Interruption | undefined
+export type Meddle = (request: SentRequest, query: string) => Interruption | undefined
 
 /** A simulated cluster over real HTTPS, and commands that talk to it. */
 export interface TestCluster {
@@ -43,7 +43,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
     speed: 'instant',
     ...options,
     interference: {
-      before({method, path: to}) {
+      before({method, path: to, query}) {
         if (fs.existsSync(haRequests)) {
           for (const line of fs.readFileSync(haRequests, 'utf8').trim().split('\n')) queueCommand(simulator.world, line)
           fs.rmSync(haRequests)
@@ -51,7 +51,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
 
         const request = {method, path: to.replace(/^\/api2\/json/, '')}
         requests.push(request)
-        return cluster.meddle?.(request)
+        return cluster.meddle?.(request, query)
       },
     },
   })

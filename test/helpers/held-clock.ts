@@ -26,11 +26,11 @@ export class HeldClock implements Timing {
     })
   }
 
-  /** Waits until something sleeps for at least this time. */
-  asleep(milliseconds: number): Promise<void> {
+  /** Waits until something sleeps for a time within this range. */
+  asleep(minMs: number, maxMs = Infinity): Promise<void> {
     return new Promise((resolve) => {
       this.#notice = () => {
-        if (Math.max(...this.#sleepers.values()) >= milliseconds) resolve()
+        if ([...this.#sleepers.values()].some((ms) => ms >= minMs && ms <= maxMs)) resolve()
       }
       this.#notice()
     })

@@ -1,3 +1,5 @@
+import fs from 'node:fs'
+import path from 'node:path'
 import {PassThrough, Readable} from 'node:stream'
 
 import {splitCommand} from '../../src/domain/text/split-command.js'
@@ -56,6 +58,8 @@ export async function playScene(
   const web = await ImageServer.start()
   const folder = web.configuration
   const ssh = fakeSsh()
+  // `autopilot init` only checks whether restic exists, and its output must not depend on this machine.
+  fs.writeFileSync(path.join(ssh.env.PATH.split(path.delimiter)[0]!, 'restic'), '#!/bin/sh\nexit 1\n', {mode: 0o755})
   let called = 0
   /** That of the cluster, so that no result depends on the hour; commands that take a second are a minute apart. */
   const clock = {nowMs: cluster.simulator.world.clock.nowMs()}
@@ -273,11 +277,15 @@ const keysOf = (answer: string): string =>
 /** Progress, questions before they are answered, and what differs from machine to machine. */
 const PASSING = /^([\u2800-\u28FF] |\? |ctrl\+t )|no response from the server|server is responding|the server clock/
 
+/** A line below the spinner, which appears only if a transfer takes a second. It ends where the next frame or message begins. */
+const TRANSFER = /\n {2}\S+ {2,}(?:backing up|copying|restoring|verifying|pruning)\b.*?(?=[\u2800-\u28FF✔]|error: |$)/gm
+
 /** Lines of stderr begin with `|`; of a question only the answered one is left. */
 function shown({exitCode, stderr, stdout}: RunOutcome): string[] {
   const printed = steady(isJson(stdout) ? compact(JSON.parse(stdout)) : stdout.trim())
   const remarks = steady(stderr)
     .replaceAll(/\? [^]*?esc back/g, '')
+    .replaceAll(TRANSFER, '')
     .split('\n')
     // An answered question or an error replaces the progress that was shown on its line.
     .map((line) => line.replace(/^.*(?=✔)|^[\u2800-\u28FF] .*?(?=error: )/, ''))
@@ -317,6 +325,7 @@ export function steady(text: string): string {
     .replaceAll(/CPU \d\d:\d\d to \d\d:\d\d/g, 'CPU CLOCK to CLOCK')
     .replaceAll(/\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d/g, 'TIME')
     .replaceAll(/\b20\d{6}(-\d{6})?\b/g, 'TIME')
+    .replaceAll(/has [\d.]+ \w+ free(: .* enough for about )[\d.]+ \w+/g, 'has SIZE free$1SIZE')
     .replaceAll(/ctime=\d+/g, 'ctime=TIME')
     .replaceAll(/(?<=<!-- homelab: \d+ created TIME) unfinished[^>]*(?= -->)/g, '')
     .replaceAll(/,"description":"<!-- homelab: \d+ created TIME -->"|(?:\\n)*<!-- homelab: \d+ created TIME -->/g, '')

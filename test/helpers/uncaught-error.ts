@@ -8,4 +8,4 @@ setTimeout(() => {
   if (how === 'exception') throw error
   void Promise.reject(error)
 }, 1)
-setTimeout(() => console.log('it runs on'), 2000)
+setTimeout(() => console.log('it runs on'), 30_000)

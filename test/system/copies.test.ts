@@ -389,7 +389,7 @@ describe('copies', function () {
 
   it('stay in a damaged repository, because some may still be whole', async () => {
     lab.prepareCloud()
-    lab.configure([lab.cloud])
+    lab.configure([{...lab.cloud, prune: false}])
     await lab.run('backup', 'run')
     const keys = (folder: string) => [...s3.objects.keys()].filter((key) => key.startsWith(folder))
     s3.objects.delete(keys('data/')[0]!)
@@ -405,7 +405,7 @@ describe('copies', function () {
 
   it('count again as soon as their repository was repaired', async () => {
     lab.prepareCloud()
-    lab.configure([lab.cloud])
+    lab.configure([{...lab.cloud, prune: false}])
     const now = Date.now()
     const onDay = (day: number, ...argv: string[]) => {
       lab.now = () => now + day * 86_400_000

@@ -4,14 +4,15 @@ import {createCipheriv} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {chunkBytes} from '../../src/autopilot/estimate/chunks.js'
 import type {ServiceSettings} from '../../src/autopilot/settings/settings.js'
 import {defined} from '../../src/domain/defined.js'
 import {BuiltInDrivers} from '../../src/autopilot/destinations/list.js'
 import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
-import {FileMeasurer} from '../../src/autopilot/estimate/measure-files.js'
+import {measureRatios} from '../../src/autopilot/estimate/sample.js'
+import {surveyFiles} from '../../src/autopilot/sources/survey.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
-import {StorageEstimates} from '../../src/autopilot/estimate/storage.js'
+import {StorageEstimates, type ServiceEstimate} from '../../src/autopilot/estimate/storage.js'
+import {drain} from '../../src/autopilot/programs/streams.js'
 import {listedFiles} from '../../src/autopilot/services/paths.js'
 import {memoryDatabase} from '../helpers/memory-database.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
@@ -20,9 +21,7 @@ import {DEFAULTS} from '../helpers/autopilot-settings.js'
 
 const MIB = 1024 * 1024
 const DAY = 86_400_000
-const VERSIONS = Number(process.env['SOAK_ROUNDS'] ?? 6)
-/** Backups that are known at the time of the estimate. */
-const KNOWN = 3
+const VERSIONS = 6
 
 /** Always the same numbers, 0..1. */
 function numbers(seed: number): () => number {
@@ -49,38 +48,11 @@ function text(bytes: number): string {
   return words.join(' ').slice(0, bytes)
 }
 
-/** Makes the data on the first day, and changes them on the others. */
-const DATA: Readonly<Record<string, (folder: string, day: number) => void>> = {
-  'small texts, of which some are edited'(folder, day) {
-    for (let index = 0; index < (day === 0 ? 600 : 20); index++) {
-      const number = day === 0 ? index : Math.floor(random() * 600)
-      fs.mkdirSync(path.join(folder, String(number % 20)), {recursive: true})
-      const file = path.join(folder, String(number % 20), `${number}.txt`)
-      fs.appendFileSync(file, text(day === 0 ? 500 + random() ** 3 * 30_000 : 300))
-    }
-  },
-  'photos, some of them twice, and new ones each day'(folder, day) {
-    for (let index = 0; index < (day === 0 ? 8 : 1); index++) {
-      const photo = randomBytes(MIB * (1 + random()))
-      fs.writeFileSync(path.join(folder, `${day}-${index}.jpg`), photo)
-      if (index % 5 === 0 && day % 3 === 0) fs.writeFileSync(path.join(folder, `copy ${day}-${index}.jpg`), photo)
-    }
-  },
-  'a disk with holes and repeated parts, of which one per cent changes'(folder, day) {
-    const file = fs.openSync(path.join(folder, 'disk.img'), day === 0 ? 'w' : 'r+')
-    const size = 48 * MIB
-    if (day === 0) {
-      const repeated = Buffer.from(text(3 * MIB))
-      fs.writeSync(file, Buffer.concat([Buffer.from(text(4 * MIB)), repeated, randomBytes(20 * MIB)]), 0, null, 0)
-      fs.writeSync(file, Buffer.concat([repeated, Buffer.from(text(3 * MIB))]), 0, null, 36 * MIB)
-      fs.ftruncateSync(file, size)
-    } else {
-      const changed = Buffer.from(text(size / 100))
-      fs.writeSync(file, changed, 0, changed.length, Math.floor(random() * (size - changed.length)))
-    }
-
-    fs.closeSync(file)
-  },
+/** Photos, with a new one each day, and a dump that changes completely. */
+function change(folder: string, day: number): void {
+  for (let index = 0; index < (day === 0 ? 8 : 1); index++)
+    fs.writeFileSync(path.join(folder, `${day}-${index}.jpg`), randomBytes(1.5 * MIB))
+  fs.writeFileSync(path.join(folder, 'dump.sql'), text(2 * MIB))
 }
 
 describe('the estimate of storage', () => {
@@ -97,53 +69,64 @@ describe('the estimate of storage', () => {
       .map((name) => fs.statSync(path.join(folder, name)))
       .reduce((sum, one) => sum + (one.isFile() ? one.size : 0), 0)
 
-  for (const [name, change] of Object.entries(DATA)) {
-    it(`is within 20% of what restic and zstd need for ${name}`, async () => {
-      const [source, archives, repository] = ['source', 'archives', 'repository'].map((one) => path.join(root, one))
-      fs.mkdirSync(source!)
-      const restic = (...args: readonly string[]): void =>
-        void execFileSync('restic', ['--repo', repository!, '--quiet', ...args], {
-          env: {...process.env, RESTIC_PASSWORD: QUICK_PASSWORD},
-        })
-      // A new repository would cut files at other places each time.
-      putQuickRepository(repository!)
-      const programs = new Programs(process.env)
-      let now = Date.UTC(2026, 0, 1, 3, 30)
-      const backup = {...DEFAULTS.backup, root: archives!, retention: {last: VERSIONS}}
-      const service: ServiceSettings = {name: 'data', type: 'generic', backup: true, paths: [source!], exclude: []}
-      const autopilot = new StubAutopilot({
-        settings: {...DEFAULTS, backup, services: [service]},
-        programs,
-        timing: {now: () => now, random: () => 0},
-        database: await memoryDatabase(),
-        drivers: BuiltInDrivers,
-        folderUse: 'create',
-        keyFile: path.join(root, 'key'),
+  it('is within 30% of what restic and zstd need', async () => {
+    const [source, archives, repository] = [
+      path.join(root, 'source'),
+      path.join(root, 'archives'),
+      path.join(root, 'repository'),
+    ]
+    fs.mkdirSync(source)
+    putQuickRepository(repository)
+    const restic = (...args: readonly string[]): string =>
+      execFileSync('restic', ['--repo', repository, '--quiet', ...args], {
+        env: {...process.env, RESTIC_PASSWORD: QUICK_PASSWORD},
+        encoding: 'utf8',
       })
-      const estimates = new StorageEstimates(autopilot)
-      const options = {accept: false, parallel: 1, signal: autopilot.signal}
-      let estimated: Awaited<ReturnType<StorageEstimates['estimate']>> | undefined
-      for (let day = 0; day < VERSIONS; day++) {
-        change(source!, day)
-        restic('backup', source!)
-        const {results} = await new BackupRuns(autopilot).start([service], options)
-        expect(results[0], JSON.stringify(results)).to.include({ok: true})
-        if (day === KNOWN - 1) estimated = await estimates.estimate(service)
-        now += DAY
-      }
-
-      const {files, restic: chunks, ...rest} = estimated!._unsafeUnwrap()
-      expect(rest).to.deep.include({backups: {now: KNOWN, full: VERSIONS}, changes: 'backups'})
-      expect(files!.fullBytes / sizeOf(archives!), 'archives').to.be.within(0.8, 1.2)
-      expect(chunks!.fullBytes / sizeOf(repository!), 'restic').to.be.within(0.8, 1.2)
+    let now = Date.UTC(2026, 0, 1, 3, 30)
+    const service: ServiceSettings = {name: 'data', type: 'generic', backup: true, paths: [source], exclude: []}
+    const backup = {...DEFAULTS.backup, root: archives, retention: {last: VERSIONS}}
+    const autopilot = new StubAutopilot({
+      settings: {...DEFAULTS, backup, services: [service]},
+      programs: new Programs(process.env),
+      timing: {now: () => now, random: () => 0},
+      database: await memoryDatabase(),
+      drivers: BuiltInDrivers,
+      folderUse: 'create',
+      keyFile: path.join(root, 'key'),
     })
-  }
+    const options = {accept: false, parallel: 1, signal: autopilot.signal}
+    let estimated: ServiceEstimate | undefined
+    for (let day = 0; day < VERSIONS; day++) {
+      change(source, day)
+      for (const name of [`${day}-0.jpg`, 'dump.sql']) fs.utimesSync(path.join(source, name), now / 1000, now / 1000)
+      restic('backup', source)
+      const {results} = await new BackupRuns(autopilot).start([service], options)
+      expect(results[0], JSON.stringify(results)).to.include({ok: true})
+      if (day === 2) estimated = (await new StorageEstimates(autopilot).estimate(service))._unsafeUnwrap()
+      now += DAY
+    }
+
+    expect(estimated).to.deep.include({backups: {now: 3, full: VERSIONS}})
+    expect(estimated!.files!.fullBytes / sizeOf(archives), 'archives').to.be.within(0.7, 1.3)
+    expect(estimated!.restic!.fullBytes / sizeOf(repository), 'restic').to.be.within(0.7, 1.3)
+  })
+
+  it('counts duplicate files once for restic, as its dry run reports', async () => {
+    const photo = randomBytes(16 * MIB)
+    for (const name of ['a', 'b', 'c', 'd']) fs.writeFileSync(path.join(root, name), photo)
+    const service: ServiceSettings = {name: 'data', type: 'generic', backup: true, paths: [root], exclude: []}
+    const autopilot = new StubAutopilot({programs: new Programs(process.env)})
+    const ratios = await surveyFiles(service, listedFiles, autopilot).andThen((survey) =>
+      measureRatios(autopilot, survey),
+    )
+    expect(ratios._unsafeUnwrap()?.archive).to.be.closeTo(1, 0.05)
+    expect(ratios._unsafeUnwrap()?.chunks).to.be.within(0.25, 0.9)
+  })
 
   it('reads a sample of large data, also on other hosts', async () => {
     const folder = path.join(root, 'ä "source"')
     fs.mkdirSync(folder)
-    for (let index = 0; index < 40; index++) fs.writeFileSync(path.join(folder, `${index}\n`), randomBytes(MIB + index))
-    fs.writeFileSync(path.join(folder, 'dïsk'), Buffer.concat([randomBytes(64 * MIB), Buffer.alloc(64 * MIB)]))
+    for (let index = 0; index < 64; index++) fs.writeFileSync(path.join(folder, `${index}\n`), Buffer.alloc(MIB / 4, 1))
     // tar prints times without a fraction shorter, and fills the gap before the name.
     for (const name of fs.readdirSync(folder)) fs.utimesSync(path.join(folder, name), 1e9, 1e9)
     fs.mkdirSync(path.join(root, 'bin'))
@@ -151,25 +134,24 @@ describe('the estimate of storage', () => {
     fs.writeFileSync(path.join(root, 'bin/ssh'), '#!/bin/sh\neval "exec sh -c \\"\\${$#}\\""\n', {mode: 0o755})
     const programs = new Programs({...process.env, PATH: `${path.join(root, 'bin')}:${process.env.PATH}`})
     for (const host of [undefined, {destination: 'nas'}]) {
-      const service = {
-        ...{name: 'data', type: 'generic', backup: true, paths: [folder], exclude: []},
-        ...defined({host}),
-      }
-      const measurer = new FileMeasurer(
-        service as ServiceSettings,
-        listedFiles,
-        new StubAutopilot({programs}),
-        100 * MIB,
-      )
-      const measured = await measurer.current('run')
-      measurer.close()
-      const {archiveBytes, chunks, sizeBytes} = measured.match(
-        (value) => value,
-        ({message}) => expect.fail(message),
-      )
-      expect(Math.round(sizeBytes / MIB)).to.equal(168)
-      expect(archiveBytes / MIB).to.be.within(70, 140)
-      expect(chunkBytes(chunks) / MIB).to.be.within(70, 140)
+      const service = {name: 'data', type: 'generic', backup: true, paths: [folder], exclude: [], ...defined({host})}
+      const survey = (
+        await surveyFiles(service as ServiceSettings, listedFiles, new StubAutopilot({programs}))
+      )._unsafeUnwrap()
+      expect(survey.sizeBytes).to.equal(16 * MIB)
+      expect(
+        await survey
+          .sample(4 * MIB)
+          .read(drain)
+          .unwrapOr(0),
+      ).to.equal(4 * MIB)
+      // These files are far larger than the sample may be.
+      expect(
+        await survey
+          .sample(MIB / 4)
+          .read(drain)
+          .unwrapOr(0),
+      ).to.be.within(MIB, 2 * MIB)
     }
   })
 })

@@ -6,6 +6,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {okAsync} from 'neverthrow'
+import {FolderBrowser} from '../../src/autopilot/browse/folders.js'
 import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {isAway} from '../../src/autopilot/settings/run.js'
@@ -103,6 +104,56 @@ describe('file backups', () => {
         const version = backend === 'restic' ? execFileSync('restic', ['version'], {encoding: 'utf8'}) : ''
         const holes = !/ 0\.(?:\d|1[0-4])\./.test(version)
         expect(describeTree(path.join(restored, lab.source), {holes})).to.equal(describeTree(lab.source, {holes}))
+      })
+
+      it('one folder comes back with all of its attributes, to another folder and in place', async () => {
+        const folder = path.join(lab.source, 'year/trip [1]*')
+        fs.mkdirSync(folder, {recursive: true})
+        makeTree(folder)
+        execFileSync('setfattr', ['-n', 'user.a=b', '-v', '1', path.join(folder, 'ünïcode ☃')])
+        fs.linkSync(path.join(folder, 'secret/key'), path.join(lab.source, 'a link'))
+        lab.write('year/trip 1', 'matches the name as a pattern')
+        await backUp()
+        const describeFolder = (root: string): string =>
+          describeTree(root, {holes: false}) + fs.statSync(path.join(root, '-rf'), {bigint: true}).mtimeNs
+        fs.rmSync(path.join(lab.source, 'a link'))
+        const original = describeFolder(folder)
+        await succeeded(lab.restorePath('year/trip [1]*', lab.at('out')))
+        expect(describeFolder(lab.at('out/trip [1]*'))).to.equal(original)
+
+        for (const name of ['year/trip 1', 'year/trip [1]*/-rf']) lab.write(name, 'today')
+        fs.rmSync(path.join(folder, 'secret'), {recursive: true})
+        fs.chmodSync(path.dirname(folder), 0o711)
+        const link = fs.lstatSync(path.join(folder, 'dangling'), {bigint: true})
+        await succeeded(lab.restorePath('year/trip [1]*'))
+        expect(describeFolder(folder)).to.equal(original)
+        expect(fs.readdirSync(lab.source)).to.deep.equal(['year'])
+        expect(fs.readFileSync(path.join(lab.source, 'year/trip 1'), 'utf8')).to.equal('today')
+        expect(fs.statSync(path.dirname(folder)).mode & 0o777).to.equal(0o711)
+        // restic itself may need a link, such as /etc/resolv.conf.
+        if (backend === 'restic')
+          expect(fs.lstatSync(path.join(folder, 'dangling'), {bigint: true}).ctimeNs).to.equal(link.ctimeNs)
+      })
+
+      it('one file comes back in place with its deleted parent, but not through a link or from damaged data', async () => {
+        const [file, trip] = [path.join(lab.source, 'trip/cat.jpg'), path.join(lab.source, 'trip')]
+        const photo = randomBytes(3 * MIB)
+        lab.write('trip/cat.jpg', photo)
+        fs.chmodSync(trip, 0o710)
+        await backUp()
+        const parent = await succeeded(new FolderBrowser().open(lab.open(), lab.service, (await list())[0]!, lab.home))
+        expect(parent.entries.map(({isFolder, name}) => [name, isFolder])).to.deep.equal([['source', true]])
+        fs.renameSync(trip, lab.at('elsewhere'))
+        fs.symlinkSync(lab.at('elsewhere'), trip)
+        expect((await failed(lab.restorePath('trip/cat.jpg'))).message).to.contain('is a symbolic link')
+        fs.rmSync(trip)
+        await succeeded(lab.restorePath('trip/cat.jpg'))
+        expect([fs.readFileSync(file).equals(photo), fs.statSync(trip).mode & 0o777]).to.deep.equal([true, 0o710])
+
+        lab.write('trip/cat.jpg', 'today')
+        flipBit(filesLargerThan(MIB, lab.root)[0]!)
+        await failed(lab.restorePath('trip/cat.jpg'))
+        expect(fs.readFileSync(file, 'utf8')).to.equal('today')
       })
 
       it('the size, components and machine of a backup are known after the state is lost', async () => {

@@ -135,7 +135,10 @@ describeAsRoot('virtual machines of libvirt', function (this: Suite) {
       return {exitCode, stdout}
     }
     try {
-      expect((await homelab('init', '--host', 'localhost', '--root', path.join(folder, 'mine'))).exitCode).to.equal(0)
+      expect(
+        (await homelab('init', '--backend', 'files', '--host', 'localhost', '--root', path.join(folder, 'mine')))
+          .exitCode,
+      ).to.equal(0)
       expect((await homelab('backup', 'run', name, '--json')).stdout).to.contain('"ok": true')
       expect((await homelab('restore-test', name)).stdout).to.contain('files match, not booted')
       const restored = () => homelab('backup', 'restore', name, '--in-place', '--yes')

@@ -51,6 +51,9 @@ describe('backups of other hosts', () => {
       fs.rmSync(at('data'), {recursive: true, maxRetries: 10})
       await succeeded(lab.restore(backup))
       expect(fs.readFileSync(at('data/it’s "here"'), 'utf8')).to.equal('contents')
+      fs.writeFileSync(at('data/it’s "here"'), 'today')
+      await succeeded(lab.restorePath('it’s "here"'))
+      expect(fs.readFileSync(at('data/it’s "here"'), 'utf8')).to.equal('contents')
       const missing = {...lab.service, paths: [at('data'), at('gone')]}
       expect((await failed(lab.backUp(missing))).message).to.contain('gone')
     })

@@ -144,6 +144,68 @@ describe('restic repositories', () => {
     expect(await filesOf(destination, receipt)).to.deep.equal(cached)
   })
 
+  it('a file list that is derived from the parent snapshot equals the full listing after any change', async () => {
+    const repository = lab.create('main')
+    const at = (name: string): string => path.join(lab.source, name)
+    for (const folder of ['a/deep/er', 'a b', 'b/[x]', 'c']) fs.mkdirSync(at(folder), {recursive: true})
+    for (const file of ['a/1', 'a/deep/er/2', 'a b/3', 'b/[x]/4', 'c/5']) lab.write(file, file)
+    const changes = {
+      nothing: () => {},
+      'a deep file grows': () => lab.write('a/deep/er/2', 'longer than before'),
+      'a folder is renamed': () => fs.renameSync(at('a/deep'), at('b/[x]/moved')),
+      'a folder becomes a link'() {
+        fs.rmSync(at('c'), {recursive: true})
+        fs.symlinkSync('a', at('c'))
+      },
+      'a name is not UTF-8': () => fs.mkdirSync(Buffer.concat([Buffer.from(at('a/')), Buffer.from([0xff])])),
+    }
+    let parent = await backUp(repository)
+    for (const [name, change] of Object.entries(changes)) {
+      change()
+      const upload = await succeeded(
+        (await lab.open(repository)).begin({run: name, time: Date.now()}, {isResumed: false, parent}),
+      )
+      const written = await succeeded(upload.write(lab.tree))
+      expect(written.sameAs, name).to.equal(name === 'nothing' ? parent : undefined)
+      parent = (await succeeded(upload.commit({}))).receipt
+      await upload.close()
+      fs.renameSync(lab.at('cache'), lab.at('hidden'))
+      expect(await succeeded(written.files!()), name).to.deep.equal(await filesOf(await lab.open(repository), parent))
+      fs.renameSync(lab.at('hidden'), lab.at('cache'))
+    }
+  })
+
+  it('a snapshot that was substituted while it was signed is damaged and cannot be read', async () => {
+    const repository = lab.create('main')
+    const genuine = await backUp(repository)
+    lab.restic(repository, 'backup', '--tag=homelab,service=photos,run=planted', lab.source)
+    const {id} = (await lab.list(repository)).find(({isAuthentic}) => !isAuthentic)!.receipt
+    const recorded = {...genuine, id, checksum: id}
+    const destination = await lab.open(repository)
+    const {replicas} = await succeeded(destination.list({known: [recorded]}))
+    expect(replicas.find(({receipt}) => receipt.id === id)!.damage!.message).to.contain('has changed')
+    expect((await destination.get(recorded, () => {}))._unsafeUnwrapErr().kind).to.equal('check-failed')
+  })
+
+  it('a file list stays cached as long as each backup is compared with it', async () => {
+    const repository = lab.create('main')
+    const held = await backUp(repository)
+    let parent = held
+    for (const run of ['b', 'c', 'd']) {
+      const destination = await lab.open(repository)
+      const upload = await succeeded(destination.begin({run, time: Date.now()}, {isResumed: false, parent}))
+      await succeeded(upload.write(lab.tree))
+      lab.commands()
+      await filesOf(destination, held)
+      expect(lab.commands()).to.deep.equal([])
+      parent = (await succeeded(upload.commit({}))).receipt
+      await upload.close()
+    }
+
+    // The held backup, the newest one and its parent.
+    expect(fs.readdirSync(lab.at('cache/restic-files/photos'))).to.have.length(3)
+  })
+
   it('the file list of the newest stream comes from the cache, and from the data without it', async () => {
     const repository = `local:${lab.create('far')}`
     const {receipt} = await succeeded(lab.store(await lab.open(repository), streamOf(lab.tar())))
@@ -243,6 +305,18 @@ describe('restic repositories', () => {
     expect(await damages(repository)).to.deep.equal([undefined, undefined])
   })
 
+  it('snapshots that were out of sight during one listing appear in the next one', async () => {
+    const repository = lab.create('main')
+    await backUp(repository)
+    const destination = await lab.open(repository)
+    const count = async () => (await succeeded(destination.list({known: []}))).replicas.length
+    expect(await count()).to.equal(1)
+    fs.renameSync(path.join(repository, 'snapshots'), lab.at('away'))
+    expect(await count()).to.equal(0)
+    fs.renameSync(lab.at('away'), path.join(repository, 'snapshots'))
+    expect(await count()).to.equal(1)
+  })
+
   it('a listing rebuilds a deleted index, and notices a deleted pack', async () => {
     const repository = lab.create('main')
     await backUp(repository)
@@ -250,20 +324,6 @@ describe('restic repositories', () => {
     expect(await damages(repository)).to.deep.equal([undefined])
     execFileSync('find', [`${repository}/data`, '-size', '+300k', '-delete'])
     expect((await damages(repository))[0]!.message).to.contain('lacks data')
-  })
-
-  it('remote damage that a read-back finds stays until a check finds the repository intact', async () => {
-    const repository = `local:${lab.create('far')}`
-    const receipt = await backUp(repository)
-    const undo = lab.damage(lab.at('far'))
-    lab.write('dog.jpg', 'dog')
-    expect((await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr().kind).to.equal('check-failed')
-    await succeeded((await lab.open(repository)).adopt!())
-    expect((await damages(repository))[0]).to.include({isUncertain: true})
-    expect(await succeeded((await lab.open(repository)).verify(receipt, 'routine'))).to.include({kind: 'damaged'})
-    undo()
-    expect(await succeeded((await lab.open(repository)).verify(receipt, 'routine'))).to.include({kind: 'read'})
-    expect(await damages(repository)).to.deep.equal([undefined])
   })
 
   it('a remote repository that is gone or unreachable is offline, and a new one needs adopting', async () => {

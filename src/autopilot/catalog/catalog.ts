@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
-import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
+import {isInFuture} from '../../domain/time/clock.js'
 import type {Target} from '../settings/target.js'
-import {parseJson, type Database} from '../state/database.js'
+import {parseJson, type Database, type Row} from '../state/database.js'
 import type {Listing} from './destination.js'
 import type {History} from './inspection.js'
 import type {Finding, Hold, Observation, Replica} from './records.js'
@@ -28,6 +28,13 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  * Each config file has its own records. The catalog is a cache: scanning the destinations rebuilds it.
  */
 export class Catalog {
+  /** Scans that are not written yet, by target, each with the text of the recorded scan that it repeats. */
+  readonly #repeatedScans = new Map<
+    string,
+    {readonly target: Target; readonly recorded: string; readonly text: string}
+  >()
+  #scanBatches = 0
+
   constructor(
     private readonly database: Database,
     private readonly file: string,
@@ -61,7 +68,26 @@ export class Catalog {
   /** Returns the latest scan of a target; undefined if there was none since its destination was last reconfigured. */
   scan(target: Target): Scan | undefined {
     const row = this.#scanRow(target)
-    return row?.['settings'] === settingsDigest(target) ? parseJson<Scan>(row['scan']) : undefined
+    if (row?.['settings'] !== settingsDigest(target)) return undefined
+    const repeated = this.#repeatedScans.get(target.name)
+    // A scan that another process has recorded in the meantime is the later one.
+    return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
+  }
+
+  /** Runs many scans. Those that only repeat the previous result are written together at the end, and all others at once. */
+  async batchScans(work: () => Promise<unknown>): Promise<void> {
+    this.#scanBatches++
+    try {
+      await work()
+    } finally {
+      this.#scanBatches--
+      const sql = 'update scans set scan = ? where file = ? and service = ? and destination = ? and scan = ?'
+      this.database.transaction(() => {
+        for (const {recorded, target, text} of this.#repeatedScans.values())
+          this.database.run(sql, text, ...this.#key(target), recorded)
+      })
+      this.#repeatedScans.clear()
+    }
   }
 
   recordScan(target: Target, result: Listing | NonNullable<Scan['failure']>): void {
@@ -75,12 +101,16 @@ export class Catalog {
         : {...before, at, firstAt, device: undefined, failure: result}
     const unclaimed = 'replicas' in result ? result.replicas.filter(({origin}) => origin === undefined) : []
     const isUnsigned = unclaimed.length > 0 && unclaimed.every(({isAuthentic}) => !isAuthentic)
-    const values = [
-      ...this.#key(target),
-      settingsDigest(target),
-      JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})}),
-    ]
-    this.database.run('insert or replace into scans values (?, ?, ?, ?, ?)', ...values)
+    const text = JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})})
+    const isRepeated = before !== undefined && text === JSON.stringify({...before, at, seenAt: scan.seenAt})
+    if (isRepeated && this.#scanBatches > 0) {
+      this.#repeatedScans.set(target.name, {target, recorded: String(this.#scanRow(target)?.['scan']), text})
+      return
+    }
+
+    this.#repeatedScans.delete(target.name)
+    const sql = 'insert or replace into scans values (?, ?, ?, ?, ?)'
+    this.database.run(sql, ...this.#key(target), settingsDigest(target), text)
   }
 
   /**
@@ -91,18 +121,22 @@ export class Catalog {
     return [...this.eachReplica(target)]
   }
 
-  /** Like `replicas`, but parses each record only when it is needed. The status of a service needs only the first few. */
+  /** Like `replicas`, but builds each record only when it is needed. The status of a service needs only the first few. */
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
     // Migrated records have an empty address or medium until their first scan.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
-      order by time > ?, time desc, id`
-    const values = [...this.#key(target), scan?.address ?? null, scan?.medium ?? null, this.now() + CLOCK_TOLERANCE_MS]
-    for (const row of this.database.all(sql, ...values)) {
-      const replica = parseReplica(row['replica'])
-      if (replica !== undefined) yield {...replica, observations: [...replica.observations, ...observationsOf(scan)]}
+      order by time desc, id`
+    const values = [...this.#key(target), scan?.address ?? null, scan?.medium ?? null]
+    const replicas = this.database.cached(['replicas'], parseReplica, sql, ...values)
+    const now = this.now()
+    const scanned = observationsOf(scan)
+    for (const isAhead of [false, true]) {
+      for (const replica of replicas)
+        if (isInFuture(replica.receipt.time, now) === isAhead)
+          yield {...replica, observations: [...replica.observations, ...scanned]}
     }
   }
 
@@ -166,8 +200,8 @@ export class Catalog {
   }
 
   saveFinding(finding: Finding): void {
-    const values = [this.file, finding.service, finding.id, JSON.stringify(finding)]
-    this.database.run('insert or replace into findings values (?, ?, ?, ?)', ...values)
+    const {id, service} = finding
+    this.database.put('findings', {file: this.file, service, id, finding: JSON.stringify(finding)})
   }
 
   forgetFinding({id, service}: Finding): void {
@@ -227,6 +261,7 @@ function observationsOf(scan: Scan | undefined): Observation[] {
 
 /** Damage is never dropped unless a read with a checksum follows it, because a read without one cannot disprove it. */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
+  if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0
   const read = observations[lastRead]
   return read?.kind === 'read' && read.checksum !== undefined ? Math.max(0, lastRead - KEPT_OBSERVATIONS) : 0
 }
@@ -235,8 +270,8 @@ function isRepeatedBy(observation: Observation, next: Observation | undefined): 
   return next !== undefined && JSON.stringify({...observation, at: 0}) === JSON.stringify({...next, at: 0})
 }
 
-function parseReplica(text: unknown): Replica | undefined {
-  const replica = parseJson<Partial<Replica> | null>(text)
+function parseReplica(row: Row): Replica | undefined {
+  const replica = parseJson<Partial<Replica> | null>(row['replica'])
   return typeof replica?.receipt?.id === 'string' && Array.isArray(replica.observations)
     ? (replica as Replica)
     : undefined

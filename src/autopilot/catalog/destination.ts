@@ -1,3 +1,4 @@
+import {isWithin} from '../programs/compose-project.js'
 import type {Async, Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './records.js'
 
@@ -13,8 +14,18 @@ export interface Destination {
   readonly accepts: readonly PayloadForm[]
   /** Lower is closer: 0 for a local disk, 1 for the local network, 2 for the internet. Restores prefer close replicas. */
   readonly distance: number
-  /** Checks that a backup could be stored now, without writing anything, and describes where it would go. */
-  describe(): Async<string>
+  /**
+   * Set if all services share one store, in which deleting many replicas costs as much as deleting one. A run then prunes the
+   * destination once, and passes the receipts of all its services to one `delete`.
+   */
+  readonly isPooled?: true
+  /** The folder on this machine whose disk holds the replicas. It may not exist yet. */
+  readonly folder?: string
+  /**
+   * Checks that a backup could be stored now, without writing anything, and describes where it would go.
+   * @param batch see `ListOptions.batch`
+   */
+  describe(batch?: object): Async<string>
   /** Lists the complete replicas. A destination that was never used has none. */
   list(options: ListOptions): Async<Listing>
   /** Prepares to store a replica. Slow preparations happen here, before the `pre` hook stops anything. */
@@ -28,10 +39,11 @@ export interface Destination {
    * Fails with `not-supported` if `get` offers none of the forms that another destination accepts. Absent if `get` always offers
    * a stream.
    * @param receipt the replica to copy; by default, the next one that will be stored here
+   * @param batch see `ListOptions.batch`
    */
-  checkCopyable?(accepted: readonly PayloadForm[], receipt?: Receipt): Async<void>
+  checkCopyable?(accepted: readonly PayloadForm[], receipt?: Receipt, batch?: object): Async<void>
   /** Lists the files of a replica, from a signed index if there is one. Fails with `not-supported` for disk images. */
-  files(receipt: Receipt): Async<readonly FileEntry[]>
+  files(receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]>
   /**
    * Reads a replica from the storage medium, bypassing the page cache. Damage is a result, not a failure.
    * @param depth `full` reads every byte; `routine` lets a repository check its structure and read a daily share of its data
@@ -39,6 +51,8 @@ export interface Destination {
   verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult>
   /** Deletes replicas. Those that are already gone are no failure. */
   delete(receipts: readonly Receipt[]): Async<void>
+  /** Frees the space that belongs to no replica, such as the data of failed uploads. Works on a full disk. */
+  reclaim?(): Async<void>
   /** Tells a destination with its own retention to keep a replica, or to stop keeping it. */
   setProtected?(receipt: Receipt, isProtected: boolean): Async<void>
   /** Accepts the disk or repository that is there now, although another one was used before. */
@@ -48,8 +62,27 @@ export interface Destination {
 export interface ListOptions {
   /** The receipts that the catalog has for this target. They identify the guest after it was deleted. */
   readonly known: readonly Receipt[]
-  /** Also list the backups of former guests and on other storages, which may be slow. */
-  readonly withOthers?: boolean
+  /** Also list the backups of former guests and on other storages, which may be slow. Unless this is `never`, they are listed anyway if there are no other backups. */
+  readonly withOthers?: boolean | 'never'
+  /**
+   * Listings with the same key may be answered from one request, which is made when the first of them needs it. Without a key, the
+   * destination is asked again.
+   */
+  readonly batch?: object
+}
+
+/** Keeps a list of several hundred thousand files out of memory. */
+export interface FileQuery {
+  /** Absolute paths. Only they and the entries below them are listed. */
+  readonly paths?: readonly string[]
+  /** Allows a destination to skip the entries below the subdirectories of `paths`. It must then list those subdirectories. */
+  readonly isShallow?: true
+  /** Called for all entries of a replica without an index, so that the caller can avoid reading all of its data again. */
+  readonly onScanned?: (file: FileEntry) => void
+  /** Called for each entry while the list is read. Returns the entry to put in the result, or undefined to drop it. */
+  readonly select?: (file: FileEntry) => FileEntry | undefined
+  /** Called before the first entry, and again if a list turns out to be unreadable and the driver starts over with another one. */
+  readonly onStart?: () => void
 }
 
 export interface Listing {
@@ -59,7 +92,7 @@ export interface Listing {
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
-  /** Set if the destination deletes old backups by its own rules, so that gaps in the history are normal. */
+  /** Set if the destination deletes old backups by its own rules, so that gaps in the history are normal. It may be absent if all known replicas are listed. */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
 }
@@ -108,8 +141,26 @@ export interface Upload {
 export interface Written {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
-  /** Lists the stored files. Absent for guests, and may be absent for copies. */
-  readonly files?: () => Async<readonly FileEntry[]>
+  /** Lists the stored files. Absent for guests, and may be absent for copies. May ignore the query if the list is in memory. */
+  readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
+  /** An earlier replica here that has exactly the same files, so that its list need not be read. */
+  readonly sameAs?: Receipt
   /** Returns the paths whose contents differ from an earlier replica here. Needed if `files` has no checksums. */
   readonly modifiedSince?: (earlier: Receipt) => Async<ReadonlySet<string>>
+}
+
+/** Returns the list that answers a query, and the function that offers it an entry. */
+export function collector({onStart, paths, select}: FileQuery = {}): {
+  readonly files: FileEntry[]
+  readonly add: (file: FileEntry) => void
+} {
+  onStart?.()
+  const files: FileEntry[] = []
+  function add(file: FileEntry): void {
+    if (paths?.some((folder) => isWithin(file.path, folder)) === false) return
+    const selected = select === undefined ? file : select(file)
+    if (selected !== undefined) files.push(selected)
+  }
+
+  return {files, add}
 }

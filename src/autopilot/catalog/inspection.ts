@@ -1,6 +1,7 @@
 import type {Component} from '../settings/component.js'
-import {compare, type Comparison, indexed} from './changes/compare.js'
+import {compare, type Comparison} from './changes/compare.js'
 import {type ComponentContext, inspectComponents, withCounts} from './changes/components.js'
+import {FileTable} from './changes/file-table.js'
 import {type FileHistory, inspectFiles, isAboutFiles} from './changes/files.js'
 import {inspectIdentity, inspectSize} from './changes/guests.js'
 import {isWithinAny, volatileTest} from './changes/paths.js'
@@ -18,6 +19,7 @@ export interface History extends FileHistory {
   readonly gap?: {readonly after: number; readonly before: number}
 }
 
+/** Large file lists should be tables that share a store. Other lists are converted. */
 export interface InspectionInput {
   readonly service: string
   readonly current: Hold & {
@@ -25,16 +27,16 @@ export interface InspectionInput {
     readonly components: readonly Component[]
     readonly warnings: readonly string[]
     /** Absent for guests. */
-    readonly files?: readonly FileEntry[]
+    readonly files?: Iterable<FileEntry>
     /** Paths whose contents differ from `previous`, if the file lists have no checksums. */
     readonly modified?: ReadonlySet<string>
   }
   /** The backup before this one. `files` is absent for guests, and if no replica could be read. */
-  readonly previous?: {readonly receipt: Receipt; readonly files?: readonly FileEntry[]}
+  readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
   /** The receipts of all earlier backups, which have the sizes of a guest's baselines. */
   readonly earlier?: readonly Receipt[]
   /** By run: the file lists of the backups that `backupsToCompare` names, as far as they could be read. */
-  readonly earlierFiles?: ReadonlyMap<string, readonly FileEntry[]>
+  readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
   /** Absent before the first backup, and after the state database was lost. */
   readonly history?: History
   /** The open and acknowledged findings of the service that are not about a destination. */
@@ -105,14 +107,19 @@ export function inspect(input: InspectionInput): Inspection {
 
 /** Returns a function that compares an earlier backup with the new one, once. Its result is undefined if a file list is missing. */
 function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Hold) => Comparison | undefined {
-  const newest = current.files && indexed(current, current.files)
+  const newest = current.files && {run: current.run, time: current.time, files: FileTable.from(current.files)}
   const comparisons = new Map<string, Comparison>()
   return (hold) => {
     const isPrevious = hold.run === previous?.receipt.run
     const files = (isPrevious ? previous.files : undefined) ?? earlierFiles?.get(hold.run)
     if (newest === undefined || files === undefined) return undefined
     const comparison =
-      comparisons.get(hold.run) ?? compare(indexed(hold, files), newest, isPrevious ? current.modified : undefined)
+      comparisons.get(hold.run) ??
+      compare(
+        {run: hold.run, time: hold.time, files: FileTable.from(files, newest.files.store)},
+        newest,
+        isPrevious ? current.modified : undefined,
+      )
     comparisons.set(hold.run, comparison)
     return comparison
   }

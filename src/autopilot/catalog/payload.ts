@@ -1,6 +1,8 @@
 import {ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Chunks} from '../programs/streams.js'
+import type {Take, TarEntry} from '../programs/tar-entries.js'
+import type {ByteString} from '../programs/tar-format.js'
 import type {Compression} from '../settings/settings.js'
 import type {Receipt} from './records.js'
 
@@ -18,6 +20,7 @@ export type Sink = (bytes: Chunks) => Promise<void>
  */
 export interface Payload {
   readonly tree?: FileTree
+  readonly fileSet?: FileSet
   readonly stream?: Stream
   readonly native?: NativeBackup
   readonly archive?: ArchiveFile
@@ -37,6 +40,27 @@ export interface FileTree {
   readonly excludedPaths: readonly string[]
 }
 
+/**
+ * Files that only the source can read, for example on another host. A destination may ask for the changed ones only. Both methods
+ * fail with `not-supported` if the host lacks a program, if its output is malformed, or if the callback throws. The stream of the
+ * same payload may still work then.
+ */
+export interface FileSet {
+  /** Reports every file, directory and link, in any order and possibly twice, and returns warnings. Reads no contents. */
+  list(onFile: (file: ListedFile) => void): Async<readonly string[]>
+  /** Reads listed paths, and returns warnings. Hard links arrive as separate files. A deleted file is skipped with a warning. */
+  read(paths: readonly ByteString[], onFile: (entry: TarEntry, take: Take) => Promise<void>): Async<readonly string[]>
+}
+
+export interface ListedFile {
+  readonly path: ByteString
+  readonly sizeBytes: number
+  /** Changes whenever the contents or the metadata do. Absent for a file that was made for this backup, such as a database copy. */
+  readonly fingerprint?: string | undefined
+  /** Equal for all names of a file with hard links, and absent for other files. */
+  readonly inode?: string | undefined
+}
+
 /** An uncompressed archive. */
 export interface Stream {
   /** `tar`, or the file extension of a hypervisor's format, such as `vma`. Only `tar` has a file list. */
@@ -45,6 +69,8 @@ export interface Stream {
   readonly isOpaque?: true
   /** Passes the archive to `sink`, and returns the warnings of the program that produced it. May be called again. */
   read(sink: Sink): Async<readonly string[]>
+  /** Returns a tar archive with one file or directory and its parents, and reads little else. Absent if the whole archive has to be read. */
+  readonly subtree?: (path: string) => Stream
 }
 
 /** A guest that its hypervisor writes to a storage by itself, as vzdump does. */
@@ -74,13 +100,17 @@ export interface ArchiveFile {
 export interface Snapshot {
   /** Absent if the snapshot contains a stream instead of single files. */
   readonly files?: {
-    /** Restores all files below an existing, empty folder. */
-    extract(folder: string): Async<void>
     /**
-     * Reads the whole snapshot without changing anything, and returns the step that overwrites the original files.
-     * Fails with `refused` if the snapshot has files outside of `roots`.
+     * Restores files with their full paths below an existing, empty folder.
+     * @param path the only file or directory to restore
      */
-    prepareOverwrite(roots: readonly string[]): Async<() => Async<void>>
+    extract(folder: string, path?: string): Async<void>
+    /**
+     * Reads the files without changing anything, and returns the step that overwrites the original ones. Fails with `refused` if
+     * some are outside of `roots`.
+     * @param path the only file or directory to restore
+     */
+    prepareOverwrite(roots: readonly string[], path?: string): Async<() => Async<void>>
   }
 }
 

@@ -32,8 +32,14 @@ export interface Receipt extends Label, Summary {
   readonly id: string
   /** Size of the contents, before compression if that is known. */
   readonly sizeBytes: number
+  /** Size of the archive file. Absent in a repository, whose replicas share their data. */
+  readonly storedBytes?: number
+  /** Size of the data that the repository did not have yet, before compression. Absent for archives. */
+  readonly addedBytes?: number
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
+  /** The autopilot's signature, if the destination assigns the ID. Whatever is listed under that ID must have it. */
+  readonly signature?: string
   /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
   readonly volume?: string
   readonly notes?: string
@@ -46,6 +52,8 @@ export interface Damage {
   readonly message: string
   /** Set if the repository is damaged, but it is not known whether this replica is affected. A restore may still try it. */
   readonly isUncertain?: true
+  /** Set if wrong contents were stored. The checksums of the destination match them, and incremental backups inherit them. */
+  readonly isStoredWrong?: true
 }
 
 /** The properties of a replica that are compared with its receipt. */
@@ -101,6 +109,7 @@ export const FINDING_KINDS = [
   // Found at a destination.
   'backup-too-old',
   'history-deleted',
+  'low-space',
   'prune-failed',
   'replica-damaged',
   'shared-disk',

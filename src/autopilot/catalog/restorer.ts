@@ -1,3 +1,4 @@
+import type {Subtree} from '../programs/tar-subtree.js'
 import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
 import type {Backup} from './selection.js'
 
@@ -21,6 +22,8 @@ export interface RestoreCapabilities {
   readonly asNewGuest: boolean
   /** True if the backups are tar archives, whose files can be listed and restored one by one. */
   readonly hasFiles: boolean
+  /** Set if a single file or folder can be restored in place. Otherwise, the restorer must not receive a `part`. */
+  readonly partInPlace?: true
   /** Why a restore in place is never possible, and what to do instead. */
   readonly notInPlace?: {readonly reason: string; readonly hint: string}
 }
@@ -33,6 +36,15 @@ export interface RestoreTarget {
   readonly target?: string
   /** Name of the new guest. By default, a deleted guest comes back as it was, and any other one as `NAME-restored`. */
   readonly as?: string
+  /** The only file or folder that a restore in place overwrites. */
+  readonly part?: BackupPart
+}
+
+/** One file or folder, as the file list of a replica describes it. */
+export interface BackupPart extends Subtree {
+  /** Directories are not counted. */
+  readonly files: number
+  readonly sizeBytes: number
 }
 
 /** A backup together with access to its data. */

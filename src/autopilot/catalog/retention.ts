@@ -12,14 +12,15 @@ export interface RetentionRules {
 
 /**
  * Returns the replicas of one target that retention deletes. It never returns a held or protected replica, the newest intact one,
- * or one that has changed and awaits a read. Damaged replicas are counted separately: they expire, but never displace good ones.
+ * one that has changed and awaits a read, or one in a damaged repository that may itself be intact. Damaged replicas are counted
+ * separately: they expire, but never displace good ones.
  */
 export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
   const {holds, retention, timeZone, until} = rules
   if (keepsAll(retention)) return []
   const counted = replicas.flatMap((replica) => {
-    const {condition} = assess(replica)
-    if (condition === 'missing' || condition === 'changed' || replica.receipt.time > until) return []
+    const {condition, isUncertain} = assess(replica)
+    if (condition === 'missing' || condition === 'changed' || isUncertain || replica.receipt.time > until) return []
     const group = isUsable({condition}) ? 'good' : 'bad'
     return {replica, condition, group, time: replica.receipt.time / 1000, protected: replica.protection === 'user'}
   })

@@ -8,6 +8,10 @@ type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 const GRACE_SECONDS = 6 * 3600
 /** How far back to search for the last two times of a schedule, in hours. Short spans come first, because each time costs a lookup. */
 const SEARCH_HOURS = [2, 2 * 24, 8 * 24, 40 * 24, 400 * 24]
+/** Every service needs the same few times of the schedules, so the latest results are kept. */
+// eslint-disable-next-line no-restricted-syntax -- it holds only results of a pure function
+const RECENT_TIMES = new Map<string, number>()
+const MAX_RECENT_TIMES = 100
 
 /** Returns the age in seconds at which a backup is too old: `max_age`, or else when two scheduled backups in a row are missing. */
 export function maxBackupAge({backup, timeZone}: Schedules, now: number): number {
@@ -50,6 +54,14 @@ function secondLastDue(schedule: string, timeZone: string, now: number): number 
 /** Returns the last (`count` is 1) or an earlier time of a schedule up to `due`, in seconds since 1970; -Infinity if there is none. */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due
+  const key = [schedule, timeZone, Math.floor(due), count].join('\n')
+  const time = RECENT_TIMES.get(key) ?? searchTime(schedule, timeZone, Math.floor(due), count)
+  if (RECENT_TIMES.size >= MAX_RECENT_TIMES) RECENT_TIMES.clear()
+  RECENT_TIMES.set(key, time)
+  return time
+}
+
+function searchTime(schedule: string, timeZone: string, due: number, count: number): number {
   for (const hours of SEARCH_HOURS) {
     const times: number[] = []
     let at = nextScheduled(schedule, due - hours * 3600, timeZone)

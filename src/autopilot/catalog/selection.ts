@@ -23,10 +23,15 @@ export interface Backup extends Receipt {
 }
 
 export interface BackupChoice {
-  /** Default: the newest usable backup. */
+  /** The complete ID, or its short form. Default: the newest usable backup. */
   readonly id?: string
   /** Latest time of the backup, in ms since 1970. */
   readonly before?: number
+}
+
+/** Returns the ID as users see it. An ID that is a SHA-256 is cut to eight characters, as restic and Git do. */
+export function shortBackupId(id: string): string {
+  return /^[\da-f]{64}$/.test(id) ? id.slice(0, 8) : id
 }
 
 /** Describes a recorded replica; undefined if it is gone. */
@@ -53,7 +58,13 @@ export function foreignBackup(service: string, {damage, isAuthentic, origin, rec
  */
 export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
   const {before = Infinity, id} = choice
-  if (id !== undefined) return backups.filter((backup) => backup.id === id).sort((a, b) => distrust(a) - distrust(b))[0]
+  if (id !== undefined) {
+    const named = backups.filter((backup) => backup.id === id || shortBackupId(backup.id) === id)
+    // Anyone who can write to the destination can plant a backup with the same short ID.
+    const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)
+    return isAmbiguous ? undefined : named.sort((a, b) => distrust(a) - distrust(b))[0]
+  }
+
   // The real age of a backup with a date in the future is unknown.
   const rank = (backup: Backup): number => 2 * distrust(backup) + Number(isInFuture(backup.time, now))
   let best: Backup | undefined
@@ -90,7 +101,8 @@ function distrust({from, mayBeIntact, state, wasRejected}: Backup): number {
  * @param askedPlace the destination that the user asked for
  */
 export function doubtsAbout(backup: Backup, now: number, askedPlace?: string): string[] {
-  const {from, id, mayBeIntact, place, state, time, wasRejected} = backup
+  const {from, mayBeIntact, place, state, time, wasRejected} = backup
+  const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
   if (from !== undefined) doubts.push(`${id} is from ${from}`)

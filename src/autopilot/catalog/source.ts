@@ -3,16 +3,42 @@ import type {Component} from '../settings/component.js'
 import type {Target} from '../settings/target.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Destination} from './destination.js'
-import type {Async, Payload} from './payload.js'
+import type {Async, Payload, Sink} from './payload.js'
 import type {Receipt} from './records.js'
 import type {Restorer} from './restorer.js'
 
 /** Reads the data of a service for a backup. */
 export interface Capturer {
-  /** Checks that the data could be read now, without running hooks. */
-  check(): Async<void>
+  /**
+   * Checks that the data could be read now, without running hooks.
+   * @param batch checks with the same key may be answered from one request
+   */
+  check(batch?: object): Async<void>
+  /** Lists the data without reading it or running hooks. Absent if only a backup can tell its size. */
+  readonly survey?: () => Async<Survey>
+  /** Returns why the `fileSet` of a capture will not work, if that can be known beforehand. Never fails. */
+  whyNoFileSet?(): Promise<string | undefined>
   /** Runs the hooks, takes dumps and freezes the service, passes the data to `use`, and always cleans up afterwards. */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
+}
+
+/** The files that a backup would contain now. */
+export interface Survey {
+  readonly sizeBytes: number
+  readonly files: readonly SurveyedFile[]
+  /** Returns an archive of files from all over the data, with about `bytes` in them. It ends early if they are much larger. */
+  sample(bytes: number): Sample
+}
+
+export interface SurveyedFile {
+  readonly sizeBytes: number
+  /** ms since 1970 */
+  readonly changedAt: number
+}
+
+/** `read` returns the size of the file contents that it has passed to `sink`. */
+export interface Sample {
+  read(sink: Sink): Async<number>
 }
 
 export interface CaptureContext {

@@ -91,6 +91,17 @@ export function assess({observations, receipt}: Replica): Assessment {
   return {...data, condition: 'rejected', reason: `${receipt.id} was incomplete when it was made`}
 }
 
+/** Returns the newest replica on which an incremental backup may build. It must not be older than a discovery of wrong contents. */
+export function soundParent(newestFirst: readonly Replica[]): Receipt | undefined {
+  const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
+  const since = Math.max(0, ...assessed.map(({assessment}) => wrongContentsFoundAt(assessment) ?? 0))
+  return assessed.find(({assessment, receipt}) => assessment.condition === 'intact' && receipt.time >= since)?.receipt
+}
+
+function wrongContentsFoundAt({cause}: Assessment): number | undefined {
+  return cause?.kind === 'damaged' && cause.isStoredWrong === true ? cause.at : undefined
+}
+
 type Of<Kind> = Extract<Observation, {readonly kind: Kind}>
 
 function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>, isRewritten: boolean): Assessment {
@@ -112,7 +123,8 @@ function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'r
   if (damage !== undefined) return damaged(damage, read, read.at)
   // The API of a Proxmox storage reports only the size, which cannot disprove a wrong checksum.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
-  if (isPartial && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
+  const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
+  if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
   return {condition: 'intact', needsRead: false, readAt: read.at, cause: read}
 }
 

@@ -13,6 +13,7 @@ import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
 import type {Async} from '../catalog/payload.js'
 import {doubtsAbout, type Backup} from '../catalog/selection.js'
 import {chooseBackup, copiesOf} from '../jobs/backups.js'
+import {Transfers} from '../runs/transfers.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {isReplicaAtFault} from '../sources/unpack.js'
 import type {AutopilotCommand} from './command.js'
@@ -129,7 +130,7 @@ export function withCopies<T>(
   return new ResultAsync(useInTurn())
 }
 
-/** Restores one file or folder from a backup. */
+/** Restores one file or folder to a folder on this machine. */
 export async function restorePath(context: RestoreCommand, chosen: Backup, wanted: string): Promise<object> {
   const {autopilot, command, flags, service} = context
   const choice = {folder: path.resolve(command.runtime.cwd, flags.to ?? '.'), wanted}
@@ -141,7 +142,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
     withCopies(context, planned.backup, (backup) =>
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
     )
-  return carryOut(command, makePlan({preview: planned.preview, apply}), flags, {
+  const tracked = () => autopilot.part(Transfers).track({name: service.name, action: 'restoring'}, apply)
+  return carryOut(command, makePlan({preview: planned.preview, apply: tracked}), flags, {
     planned: ({path: from, target}) => `would restore ${from} to ${target}`,
     done: ({files, path: from, target}) =>
       `${from} restored to ${target}${files > 1 ? ` (${counted(files, 'file')})` : ''}`,

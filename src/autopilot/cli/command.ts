@@ -39,6 +39,7 @@ import {trackTrial} from '../state/trial.js'
 import {loadSqlite} from '../state/sqlite.js'
 import {AutopilotState} from '../state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
+import {transferLines} from './output/transfers.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 
@@ -93,9 +94,9 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected readonly isPatient: boolean = false
   /**
    * False for commands that work with what is recorded, and do not need the present guests of the cluster. `later`: the command
-   * reads them again, so that it can begin without them.
+   * reads them again, so that it can begin without them. `quick`: see `AllGuests.refresh`.
    */
-  protected readonly needsGuests: boolean | 'later' = true
+  protected readonly needsGuests: boolean | 'later' | 'quick' = true
   readonly #databases = new Map<string, Database>()
   /** The warning that was shown because the state is in memory. */
   #outage: string | undefined
@@ -158,7 +159,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (!this.needsGuests)
       return this.unwrap(this.load({guests: autopilot.state.guests(settings.file), onUnapproved() {}}))
     this.#connected = await this.#connect(settings)
-    const guests = await autopilot.part(AllGuests).refresh(this.#connected)
+    const guests = await autopilot.part(AllGuests).refresh(this.#connected, this.needsGuests === 'quick')
     if (guests.isErr() && this.needsGuests === 'later')
       this.note(`the guests are not known yet: ${guests.error.message}`)
     const isEnough = guests.isOk() || this.needsGuests === 'later'
@@ -229,6 +230,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       drivers: BuiltInDrivers,
       ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
+      progressFolder: path.join(await this.stateFolder(settings), 'progress'),
+      onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),
       // Not in the state folder: if that is lost, its contents are restored from the signed backups.
       keyFile: path.join(secretsFolder(this.environment), 'backup-key'),
@@ -363,7 +366,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     let done = 0
     let phase = ''
     const show = (): void =>
-      this.progress.update(`${title}: ${done} of ${requested}${phase === '' ? '' : ` (${phase})`}`, done / requested)
+      this.progress.update(`${title}: ${done} of ${requested}${phase === '' ? '' : ` (${phase})`}`)
     if (requested > 0) this.progress.start(`${title}: 0 of ${requested}`)
     const {results, run} = await work(
       () => {

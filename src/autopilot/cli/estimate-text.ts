@@ -1,8 +1,9 @@
-import {ASSUMED_CHANGE} from '../estimate/estimate.js'
-import {useText, type Methods, type StorageUse} from '../estimate/recommendation.js'
+import {ASSUMED_CHANGE, type StorageUse} from '../catalog/forecast.js'
+import {downloadLines} from '../jobs/forecast.js'
+import {useText, type Methods} from '../estimate/recommendation.js'
 import type {ServiceEstimate, StorageEstimate} from '../estimate/storage.js'
 import type {Column} from '../../cli/output/columns.js'
-import {asBytes, asPercent} from '../../cli/output/human.js'
+import {asBytes} from '../../cli/output/human.js'
 import {renderTable} from '../../cli/output/table.js'
 
 type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
@@ -23,14 +24,14 @@ const columns: readonly Column<Row>[] = [
 /** Explains how the changes of the data were estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
   backups: 'measured in earlier backups',
-  times: 'by the times of files, which is rough without earlier backups',
-  assumed: `assumed to be ${asPercent(ASSUMED_CHANGE)} from one backup to the next`,
+  times: 'derived from the modification times of files, which is rough',
+  assumed: `assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
 }
 
 /** Returns the estimate as a table, with notes on its accuracy and a recommendation. */
 export function estimateText(
   services: readonly ServiceEstimate[],
-  {recommendation, total}: Pick<StorageEstimate, 'recommendation' | 'total'>,
+  {destinations = [], recommendation, total}: Pick<StorageEstimate, 'destinations' | 'recommendation' | 'total'>,
 ): string {
   if (services.length === 0) return 'nothing to estimate'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
@@ -46,6 +47,7 @@ export function estimateText(
     renderTable<Row>(services.length === 1 ? services : [...services, sum], columns, {header: true}).trimEnd(),
     '',
     ...notes,
+    ...downloadLines(destinations),
     ...(recommendation === undefined ? [] : [recommendation.text]),
   ].join('\n')
 }

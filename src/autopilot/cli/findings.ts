@@ -1,6 +1,7 @@
 import {failure} from '../../domain/failure.js'
 import type {FindingStatus, ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
+import {lackOfSpace, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
 import type {RunResult} from '../runs/service-runs.js'
 
@@ -40,4 +41,24 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
     return {ok: false as const, target: result.target, error}
   })
   return {run, results: judged}
+}
+
+/** Warns of the folders in which the backups will not fit, and returns a line for each of the others. */
+export async function reportSpace(
+  command: {warning(text: string): Promise<void>},
+  forecasts: readonly DestinationForecast[],
+): Promise<string[]> {
+  const fitting: string[] = []
+  for (const forecast of forecasts) {
+    const lack = lackOfSpace(forecast)
+    const {space, unknown} = forecast
+    if (lack !== undefined) await command.warning(`${lack.message}. ${lack.nextStep}`)
+    else if (space !== undefined && forecast.neededBytes !== undefined) {
+      const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
+      const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+      fitting.push(`the backups will fit in ${space.folder}: they will use about ${share}% of the space${without}`)
+    }
+  }
+
+  return fitting
 }

@@ -8,10 +8,11 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
+import {signingKeyOf} from '../destinations/signing.js'
 import {repositoryLogins, smallText} from '../recovery/passwords.js'
 import {withoutLogin} from '../settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
-import {copyTargets, isInCluster, PRIMARY} from '../settings/target.js'
+import {copyTargets, destinationsOf, isInCluster, PRIMARY} from '../settings/target.js'
 import {shareOf} from '../state/backup-folder.js'
 import {sshInKit} from './recovery-ssh.js'
 import {storagesInKit} from './recovery-storages.js'
@@ -49,8 +50,10 @@ export async function recoveryKit(
   const logins = await repositoryLogins(autopilot)
   if (logins.isErr()) return err(logins.error)
   const stored = settings.services.filter((service) => service.backup)
-  const destinations = [{name: PRIMARY, backup: settings.backup}, ...settings.copies]
+  const destinations = destinationsOf(settings)
   const files = destinations.map(({backup, name}) => destinationInKit(name, backup, logins.value.get(name)))
+  // The first backup would generate the signing key, too late for a kit that is printed during the setup.
+  if (destinations.some(({backup}) => (backup.root ?? backup.repository) !== undefined)) signingKeyOf(autopilot, true)
   const {keyFile} = autopilot.installation
   const key = keyFile !== undefined && fs.existsSync(keyFile) ? fs.readFileSync(keyFile, 'utf8') : undefined
   const [main, ...others] = files.map(({keys}) => keys)
@@ -211,7 +214,9 @@ export function kitMarkdown({at, computer, files, missing, places, steps}: Kit):
     `# Recovery kit of ${computer}`,
     `Made on ${at.slice(0, 10)}. ${PRIVATE}`,
     '## Where the backups are',
-    places.map(({address, name, services}) => `- **${name}**: ${address} (${services.join(', ')})`).join('\n'),
+    places
+      .map(({address, name, services}) => `- **${name}**: ${address} (${services.join(', ') || 'no services yet'})`)
+      .join('\n'),
     '## Start from nothing',
     'On any Linux computer with `homelab`, `restic` and `zstd`, save these files in a new folder, and make them private (`chmod 600 *`).',
     ...files.flatMap(({name, text}) => [`\`${name}\`:`, `\`\`\`\n${text.trimEnd()}\n\`\`\``]),

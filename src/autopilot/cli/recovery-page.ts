@@ -30,7 +30,7 @@ figure svg { display: block; width: 100% }
 <h1>Recovery kit of ${escaped(computer)}</h1>
 <p>Made on ${at.slice(0, 10)}. ${escaped(introduction)}</p>
 <h2>Where the backups are</h2>
-<ul>${places.map(({address, name, services}) => `<li><b>${escaped(name)}</b>: ${escaped(address)} (${escaped(services.join(', '))})</li>`).join('')}</ul>
+<ul>${places.map(({address, name, services}) => `<li><b>${escaped(name)}</b>: ${escaped(address)} (${escaped(services.join(', ') || 'no services yet')})</li>`).join('')}</ul>
 <h2>Start from nothing</h2>
 <p>On any Linux computer with homelab, restic and zstd, save these files in a new folder, and make them private (<code>chmod 600 *</code>).</p>
 ${files.map(({name, text}) => `<p><code>${escaped(name)}</code>:</p><pre>${escaped(text)}</pre>`).join('\n')}

@@ -1,6 +1,7 @@
 import {asTime} from '../../cli/output/human.js'
 import {formatSize} from '../../domain/text/size.js'
 import {quoted} from '../catalog/changes/wording.js'
+import {shortBackupId} from '../catalog/selection.js'
 import type {BackupPreview, ServiceResult} from '../jobs/backup.js'
 import type {CopyResult} from '../jobs/replicate.js'
 import {upgradedText, type UpgradedNode} from '../nodes/runs.js'
@@ -20,7 +21,8 @@ export const BACKUPS: RunWords<ServiceResult> = {
   done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${deleted.length} old deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
-    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${backup}${copied}${pruned}`, [
+    const id = shortBackupId(backup)
+    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`, [
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(warning)))),
     ])
@@ -34,7 +36,7 @@ export const COPIES: RunWords<CopyResult> = {
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${deleted.length} old deleted`
     const what = isNew ? `copied to ${place}` : `is in ${place}`
-    return withWarnings(`${service}: ${backup} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
+    return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },
   nothing: 'nothing to copy: the config file has no backup.copies for these services',
 }
@@ -71,7 +73,7 @@ export const RESTORES: RunWords<Restored> = {
 export const RESTORE_TESTS: RunWords<RestoreTestResult> = {
   title: 'test restores',
   done: ({backup, checks, place, service, ...result}) =>
-    `${service}: ${backup}${place === undefined ? '' : ` in ${place}`} ${testOutcome(result)} (${checks.join(', ')})`,
+    `${service}: ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`} ${testOutcome(result)} (${checks.join(', ')})`,
   nothing: 'nothing to test',
 }
 
@@ -85,13 +87,13 @@ export const UPGRADES: RunWords<UpgradedNode> = {
 
 /** Describes a planned backup for `backup run --dry-run`. */
 export function backupPreviewText({delete: expired, destination, service}: BackupPreview): string {
-  const pruned = expired.length === 0 ? '' : `, and delete ${expired.join(', ')}`
+  const pruned = expired.length === 0 ? '' : `, and delete ${expired.map((id) => shortBackupId(id)).join(', ')}`
   return `would back up ${service} to ${destination}${pruned}`
 }
 
 /** Describes a planned test for `restore-test --dry-run`. */
 export function testPreviewText({backup, place, service}: TestPreview): string {
-  return `would test the restore of ${service} from ${backup}${place === undefined ? '' : ` in ${place}`}`
+  return `would test the restore of ${service} from ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`}`
 }
 
 export function rollbackText(service: string, {time}: WayBack): string {

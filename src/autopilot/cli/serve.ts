@@ -2,7 +2,6 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {setFlagsFromString} from 'node:v8'
 import {Flags} from '@oclif/core'
 
 import {CommandError} from '../../cli/command-error.js'
@@ -34,16 +33,6 @@ export const serveFlags = {
     multiple: true,
   }),
   'read-only': Flags.boolean({description: 'Make the dashboard read-only.'}),
-}
-
-/** Checks create many objects, but keep few. Node.js would collect them so rarely that the daemon needed 60 MiB more. */
-export function saveMemory(): void {
-  try {
-    setFlagsFromString('--semi-space-growth-factor=1')
-    setFlagsFromString('--heap-growing-percent=50')
-  } catch {
-    // Other runtimes have no such setting.
-  }
 }
 
 /** Splits the value of `--listen` into host and port. */

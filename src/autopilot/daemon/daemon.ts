@@ -1,6 +1,5 @@
 import {setMaxListeners} from 'node:events'
 import type {Result} from 'neverthrow'
-import {DAY_MS} from '../../domain/time/duration.js'
 import type {ServiceChecks, ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
@@ -21,9 +20,6 @@ const DELIVERY_MS = 15_000
 const RECONNECT_MS = 15_000
 /** Interval of the checks whether the backups still exist. */
 const SCAN_MS = 15 * 60_000
-/** Number of intervals of the health checks between two examinations of the cluster, and of one with problems, which somebody may be solving. */
-const EXAMINED = 60
-const EXAMINED_AGAIN = 5
 /** Interval at which new backups are looked for, to copy them. */
 const COPY_MS = 60_000
 const LEAST_PAUSE_MS = 500
@@ -40,7 +36,6 @@ const CHANGED_MS = 15_000
 export class Daemon {
   private readonly runs: DaemonRuns
   private readonly started = new Set<Promise<void>>()
-  private examinedAt = Number.NEGATIVE_INFINITY
   private readonly outage: StateOutage
 
   /**
@@ -76,6 +71,7 @@ export class Daemon {
   async run(signal: AbortSignal): Promise<void> {
     this.inBackground('resume', async () => this.begin(this.runs.left(true), signal))
     while (!signal.aborted) {
+      const {health} = this.autopilot
       const former = new AbortController()
       const current = AbortSignal.any([signal, former.signal])
       // Each service is checked at its own time, and all wait for this signal.
@@ -83,6 +79,7 @@ export class Daemon {
       this.inBackground('daemon', () => this.repeat(current, signal))
       await this.untilChanged(signal)
       former.abort()
+      await this.attempt('monitoring', async () => health.flush())
     }
 
     while (this.started.size > 0) await Promise.all(this.started)
@@ -110,7 +107,6 @@ export class Daemon {
    */
   private async repeat(current: AbortSignal, signal: AbortSignal): Promise<void> {
     const {settings} = this.autopilot
-    this.examinedAt = Number.NEGATIVE_INFINITY
     await Promise.all([
       this.scheduled(current, signal),
       this.every(DELIVERY_MS, current, () => this.outbox.deliver()),
@@ -122,22 +118,18 @@ export class Daemon {
             this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.anew(), allCopyTargets(this.autopilot))),
             this.every(COPY_MS, current, async () => this.begin(this.runs.copies(SCAN_MS), signal)),
           ]),
-      ...(settings.monitoring.cluster
-        ? [this.every(Math.min(DAY_MS, settings.monitoring.intervalMs * EXAMINED_AGAIN), current, () => this.examine())]
-        : []),
+      ...(settings.monitoring.cluster ? [this.examine(current)] : []),
       this.monitor(current),
     ])
   }
 
-  /** Examines the cluster if it is time, or something is wrong. Two at once could take back what the other has reported. */
-  private async examine(): Promise<void> {
-    const {settings, state, timing} = this.autopilot
-    const pauseMs = Math.min(DAY_MS, settings.monitoring.intervalMs * EXAMINED) * ALMOST
-    const isEarly = Math.abs(timing.now() - this.examinedAt) < pauseMs
-    if (isEarly && state.messages.open('finding').length === 0) return
-    this.examinedAt = timing.now()
-    await this.autopilot.part(Examination).run()
-    await this.outbox.deliver()
+  /** Runs the checks of `doctor`. Two runs at once could take back what the other has reported. */
+  private examine(signal: AbortSignal): Promise<void> {
+    const examination = this.autopilot.part(Examination)
+    return this.every(examination.stepMs, signal, async () => {
+      await examination.runDue()
+      await this.outbox.deliver()
+    })
   }
 
   /**

@@ -94,10 +94,11 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
       c,
       <ServicesPage
         services={facts.services()}
-        hours={autopilot.health.recentHours(timing.now() - STRIP_MS)}
+        hoursOf={(name) => autopilot.health.hours(name, timing.now() - STRIP_MS)}
         surroundings={facts.surroundings()}
         cluster={await cluster.latest()}
         next={facts.next()}
+        transfers={facts.transfers()}
         filter={{text: c.req.query('q') ?? '', show: c.req.query('show') ?? ''}}
         clock={clock()}
       />,
@@ -112,6 +113,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
           actions={actionsFor(autopilot, site, service.name)}
           hasFiles={hasFiles(autopilot, service.name)}
           push={pushUrl(c)}
+          transfers={facts.transfers(service.name)}
           clock={clock()}
         />,
       ),
@@ -123,7 +125,9 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   // Other kinds of runs need a confirmed plan, so this form can only back up.
   app.post('/runs', (c) => answer(c, site.start('backup', []), (run) => c.redirect(`/runs/${run}`, 303)))
   app.get('/runs/:run', (c) =>
-    answer(c, facts.run(c.req.param('run')), (run) => show(c, <RunPage run={run} clock={clock()} />)),
+    answer(c, facts.run(c.req.param('run')), (run) =>
+      show(c, <RunPage run={run} transfers={facts.transfers()} clock={clock()} />),
+    ),
   )
 
   app.get('/messages', (c) => {
@@ -171,6 +175,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
       return refuse(c, failure('usage', 'invalid request', {hint: 'Send e.g. {"kind": "backup", "services": ["db"]}'}))
     return answer(c, site.start(wanted.kind, wanted.services), (run) => c.json({run}, 202))
   })
+  app.get('/api/v1/transfers', (c) => c.json(facts.transfers()))
   app.get('/api/v1/estimate', (c) => {
     const latest = estimate.latest()
     return latest === undefined ? c.json({measuring: true}, 202) : c.json(latest)

@@ -1,10 +1,13 @@
 import type {RunRow} from '../runs/history.js'
+import type {TransferStatus} from '../settings/transfer.js'
 import type {Facts, ServiceRow} from './facts.js'
 import type {AutopilotState} from '../state/state.js'
 
-export type Change =
+type StateChange =
   | {readonly event: 'run'; readonly data: RunRow}
   | {readonly event: 'service'; readonly data: ServiceRow}
+
+export type Change = StateChange | {readonly event: 'transfers'; readonly data: readonly TransferStatus[]}
 
 const INTERVAL_MS = 1000
 const RECENT_RUNS = 20
@@ -16,6 +19,7 @@ export class Changes {
   readonly #listeners = new Set<(changes: readonly Change[]) => void>()
   #timer: NodeJS.Timeout | undefined
   #version = ''
+  #transfers = '[]'
   #known = new Map<string, string>()
 
   constructor(
@@ -40,18 +44,25 @@ export class Changes {
 
   private look(): void {
     try {
-      const news = this.news()
+      const news = [...this.news(), ...this.changedTransfers()]
       if (news.length > 0) for (const listener of this.#listeners) listener(news)
     } catch (error) {
       this.onError(error as Error)
     }
   }
 
+  private changedTransfers(): Change[] {
+    const data = this.facts.transfers()
+    const before = this.#transfers
+    this.#transfers = JSON.stringify(data)
+    return this.#transfers === before ? [] : [{event: 'transfers', data}]
+  }
+
   private news(): Change[] {
     const version = this.state.version()
     if (version === this.#version) return []
     this.#version = version
-    const now: Change[] = [
+    const now: StateChange[] = [
       ...this.facts.runs(RECENT_RUNS).map((data) => ({event: 'run', data}) as const),
       ...this.facts.services().map((data) => ({event: 'service', data}) as const),
     ]
@@ -61,6 +72,6 @@ export class Changes {
   }
 }
 
-function keyOf({data, event}: Change): string {
+function keyOf({data, event}: StateChange): string {
   return `${event} ${event === 'run' ? data.run : data.name}`
 }

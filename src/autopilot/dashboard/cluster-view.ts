@@ -3,12 +3,14 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {ClusterWatch, type ClusterFacts} from '../monitoring/cluster-health.js'
 import type {Autopilot} from '../autopilot.js'
+import {isInCluster} from '../settings/target.js'
 
 const FRESH_MS = 60_000
 /** Older facts are not shown while new ones are read. */
 const MAX_AGE_MS = 3 * FRESH_MS
 /** Maximum time that a page waits for the cluster. */
 const PATIENCE_MS = 300
+const NO_CLUSTER: ClusterFacts = {quorate: true, nodes: [], guests: [], storages: [], unavailable: []}
 
 /** Caches the state of the cluster. It is read again at most once a minute, and only when a page is requested. */
 export class ClusterView {
@@ -38,7 +40,10 @@ export class ClusterView {
   }
 
   private take(read: Result<ClusterFacts, Failure>): void {
-    this.#facts = read.unwrapOr(undefined)
-    this.#problem = read.isErr() ? read.error.message : undefined
+    const {guests, services} = this.autopilot.settings
+    const needsCluster = guests !== undefined || services.some((service) => isInCluster(service))
+    const isUnused = read.isErr() && read.error.kind === 'config-invalid' && !needsCluster
+    this.#facts = isUnused ? NO_CLUSTER : read.unwrapOr(undefined)
+    this.#problem = read.isErr() && !isUnused ? read.error.message : undefined
   }
 }

@@ -91,6 +91,7 @@ function storageOf(backup: BackupSettings): object {
   const {
     fallbackCompression: _fallback,
     maxAgeMs,
+    readBack,
     retention,
     root,
     schedule,
@@ -113,6 +114,8 @@ function storageOf(backup: BackupSettings): object {
     compression,
     compression_level: compressionLevel,
     max_age: maxAgeMs && time(maxAgeMs),
+    read_back:
+      readBack && ('share' in readBack ? `${Number((readBack.share * 100).toFixed(4))}%` : formatSize(readBack.bytes)),
     proxmox_backup_server: server,
     direct_storage: isDirect ? {path, node_paths: nodePaths} : undefined,
     retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),

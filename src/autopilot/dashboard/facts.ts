@@ -6,6 +6,8 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../runs/history.js'
+import {Transfers} from '../runs/transfers.js'
+import type {TransferStatus} from '../settings/transfer.js'
 import {currentHealth} from '../monitoring/current-health.js'
 import type {Health} from '../settings/health.js'
 import {healthRows, type HealthRow} from '../monitoring/health-rows.js'
@@ -94,8 +96,6 @@ const RESPONSE_STEP_MS = 5 * MINUTE_MS
 
 /** Reads the recorded state for the pages, the API and the metrics, in the same format as the commands print it. */
 export class Facts {
-  #uptime: {readonly at: number; readonly shares: Map<string, number>} | undefined
-
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
@@ -213,17 +213,24 @@ export class Facts {
     })
   }
 
+  /**
+   * Returns the progress of the transfers in all processes.
+   * @param service return only the transfers of this service, including its copies
+   */
+  transfers(service?: string): TransferStatus[] {
+    const all = this.autopilot.part(Transfers).all()
+    return all.filter(({name}) => service === undefined || name.split('@')[0] === service)
+  }
+
   private health(): Map<string, Health> {
     const {health, settings, timing} = this.autopilot
     return currentHealth(health.last().values(), settings.monitoring, timing.now())
   }
 
-  /** Returns the uptime in the last 30 days. It is cached for a minute, in which it hardly changes. */
+  /** Returns the uptime in the last 30 days. */
   private uptime(): Map<string, number> {
     const now = this.autopilot.timing.now()
-    if (this.#uptime === undefined || now - this.#uptime.at >= MINUTE_MS)
-      this.#uptime = {at: now, shares: this.autopilot.health.uptime(now - MONTH_MS)}
-    return this.#uptime.shares
+    return this.autopilot.health.uptime(now - MONTH_MS, now)
   }
 }
 

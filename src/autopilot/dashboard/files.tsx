@@ -1,15 +1,13 @@
 import {Readable} from 'node:stream'
 import type {HttpBindings} from '@hono/node-server'
 import type {Context, Hono} from 'hono'
-import type {Result} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
-import {failAsync, type Failure} from '../../domain/failure.js'
+import {failAsync} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
-import {listFiles} from '../browse/chosen-files.js'
 import {download} from '../browse/download.js'
+import {FolderBrowser} from '../browse/folders.js'
 import type {Async} from '../catalog/payload.js'
-import type {FileEntry} from '../catalog/records.js'
 import type {Backup} from '../catalog/selection.js'
 import {chooseBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -17,47 +15,42 @@ import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
 import type {PageClock} from './pages/parts.js'
 
-type Files = Result<readonly FileEntry[], Failure>
-
-const KEPT_MS = 5 * 60_000
-
 /** Adds the pages with the files of a backup, and their downloads. */
 export function addFiles(
   app: Hono,
   autopilot: Autopilot,
   {clock, problem, show}: Omit<Pages, 'site'> & {readonly clock: () => PageClock},
 ): void {
-  const listings = new Listings()
-  const chosen = (c: Context): Async<{readonly service: ServiceSettings; readonly backup: Backup}> => {
+  const browser = new FolderBrowser()
+  const chosen = (
+    c: Context,
+    fresh: Autopilot,
+  ): Async<{readonly service: ServiceSettings; readonly backup: Backup}> => {
     const name = c.req.param('name')
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
     if (!hasFiles(autopilot, service.name))
       return failAsync('not-supported', `backups of ${name} contain disks`, {hint: 'Restore a copy to look into it'})
     const choice = defined({id: c.req.query('backup')})
-    return chooseBackup(autopilot.anew(), service, choice).map((backup) => ({service, backup}))
+    return chooseBackup(fresh, service, choice).map((backup) => ({service, backup}))
   }
 
   app.get('/services/:name/files', async (c) => {
-    const found = await chosen(c)
+    const fresh = autopilot.anew()
+    const found = await chosen(c, fresh)
     if (found.isErr()) return problem(c, found.error)
     const {backup, service} = found.value
-    const files = await listings.of(`${service.name} ${backup.id}`, async () =>
-      listFiles(autopilot.anew(), service, backup),
-    )
-    return files.match(
-      (all) =>
-        show(
-          c,
-          <FilesPage service={service.name} backup={backup} files={all} folder={c.req.query('path')} clock={clock()} />,
-        ),
+    const opened = await browser.open(fresh, service, backup, c.req.query('path'))
+    return opened.match(
+      (folder) => show(c, <FilesPage service={service.name} backup={backup} folder={folder} clock={clock()} />),
       (failed) => problem(c, failed),
     )
   })
 
   app.get('/services/:name/download', async (c) => {
-    const made = await chosen(c).andThen(({backup, service}) =>
-      download(autopilot.anew(), service, backup, c.req.query('path') ?? ''),
+    const fresh = autopilot.anew()
+    const made = await chosen(c, fresh).andThen(({backup, service}) =>
+      download(fresh, service, backup, c.req.query('path') ?? ''),
     )
     return made.match(
       ({content, name, sizeBytes}) => {
@@ -87,19 +80,4 @@ export function attachment(name: string): string {
     (character) => `%${character.charCodeAt(0).toString(16)}`,
   )
   return `attachment; filename="${plain}"; filename*=UTF-8''${encoded}`
-}
-
-/** Caches the latest file list for a few minutes, because a backup without an index has to be read entirely. */
-class Listings {
-  #last: {readonly key: string; readonly files: Promise<Files>} | undefined
-  #timer: NodeJS.Timeout | undefined
-
-  async of(key: string, read: () => Promise<Files>): Promise<Files> {
-    if (this.#last?.key !== key) this.#last = {key, files: read()}
-    const {files} = this.#last
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => (this.#last = undefined), KEPT_MS).unref()
-    if ((await files).isErr()) this.#last = undefined
-    return files
-  }
 }

@@ -24,6 +24,8 @@ export interface ReadOptions {
   readonly end?: number
   /** Every chunk but the last has exactly this size. Default: 1 MiB. */
   readonly chunkBytes?: number
+  /** Memory for the chunks, which overwrite each other when it is full. Its size must be a multiple of `chunkBytes`. */
+  readonly memory?: Buffer | undefined
   /** Read from the storage medium instead of the page cache. */
   readonly fromMedium?: boolean
 }
@@ -270,9 +272,10 @@ export class SharedFolder {
  * @param name for messages
  */
 export async function* chunksOf(file: FileHandle, name: string, options: ReadOptions = {}): AsyncGenerator<Buffer> {
-  const {chunkBytes = CHUNK_BYTES, end = (await file.stat()).size, start = 0} = options
+  const {chunkBytes = CHUNK_BYTES, end = (await file.stat()).size, memory, start = 0} = options
   for (let offset = start; offset < end; offset += chunkBytes) {
-    const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, end - offset))
+    const length = Math.min(chunkBytes, end - offset)
+    const chunk = memory?.subarray((offset - start) % memory.length).subarray(0, length) ?? Buffer.allocUnsafe(length)
     for (let filled = 0; filled < chunk.length;) {
       const {bytesRead} = await file.read(chunk, filled, chunk.length - filled, offset + filled)
       if (bytesRead === 0) throw new UnexpectedEntry(`${name} is shorter than it was`)

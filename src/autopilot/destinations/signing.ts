@@ -68,12 +68,15 @@ export class SigningKey {
 }
 
 /**
- * Returns this installation's key, and generates it unless `folderUse` is `read`. Returns undefined if the key cannot be read,
+ * Returns this installation's key, and by default generates it unless `folderUse` is `read`. Returns undefined if the key cannot be read,
  * because an unsigned backup is better than none.
  */
-export function signingKeyOf({installation: {folderUse, keyFile}}: Autopilot): SigningKey | undefined {
+export function signingKeyOf(
+  {installation: {folderUse, keyFile}}: Autopilot,
+  create = folderUse !== 'read',
+): SigningKey | undefined {
   try {
-    return keyFile === undefined ? undefined : SigningKey.read(keyFile, folderUse !== 'read')
+    return keyFile === undefined ? undefined : SigningKey.read(keyFile, create)
   } catch {
     return undefined
   }

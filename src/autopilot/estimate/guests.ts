@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {ASSUMED_CHANGE, placesOf, replacedByShare, type StorageNeed} from './estimate.js'
+import {ASSUMED_CHANGE, placesOf, replacedByShare, type StorageNeed} from '../catalog/forecast.js'
 import {runIn} from '../../domain/backup/autopilot-mark.js'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
 import type {Failure} from '../../domain/failure.js'
@@ -16,9 +16,7 @@ const ASSUMED_RATIO = 0.5
 
 export interface GuestNeed {
   readonly node: string
-  readonly sizeBytes: number
   readonly need: StorageNeed
-  readonly changes: 'assumed'
   /** Times of the backups that the autopilot has made, in ms since 1970. */
   readonly times: readonly number[]
 }
@@ -55,10 +53,17 @@ export class GuestSizes extends Service {
     // Only backups made by the autopilot count for this position.
     const place = Math.max(0, placesOf(times, intervalMs).at(-1) ?? 0)
     return ok({
-      ...{node: guest.value.node, sizeBytes, times, changes: 'assumed'},
+      node: guest.value.node,
+      times,
       need: {
-        ...{place, archiveBytes, archiveGrowth: growth, chunkBytes: archiveBytes, chunkGrowth: growth},
-        replaced: replacedByShare(ASSUMED_CHANGE, archiveBytes),
+        sizeBytes,
+        changes: 'assumed',
+        place,
+        archiveBytes,
+        archiveGrowth: growth,
+        chunkBytes: archiveBytes,
+        chunkGrowth: growth,
+        replaced: replacedByShare(ASSUMED_CHANGE.guests, archiveBytes),
       },
     })
   }

@@ -1,15 +1,9 @@
 import {formatSize} from '../../domain/text/size.js'
+import type {StorageUse} from '../catalog/forecast.js'
 
 /** Methods to store backups. The first two are for files, the others for guests. */
 export const METHODS = ['files', 'restic', 'vzdump', 'pbs'] as const
 export type Method = (typeof METHODS)[number]
-
-export interface StorageUse {
-  /** Storage for the existing backups, or for a first one. */
-  readonly nowBytes: number
-  /** Storage once the retention keeps its maximum number of backups. */
-  readonly fullBytes: number
-}
 
 /** Formats the storage needed now and later: `1 GiB → 9 GiB` */
 export function useText(use: StorageUse | undefined): string {
@@ -67,8 +61,9 @@ function fileText(
   isUsed: boolean,
 ): string {
   const least = choice === 'chunks' ? chunks : archives
+  const condition = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
   if (disk !== undefined && least > disk.bytes)
-    return `Keep fewer backups of files or use a larger disk: they need ${formatSize(least)}, but ${disk.path} has room for ${formatSize(disk.bytes)}.`
+    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(least)}, but ${disk.path} has room for ${formatSize(disk.bytes)}.`
   const room = disk === undefined ? '' : `; ${disk.path} has room for ${formatSize(disk.bytes)}`
   return choice === 'chunks'
     ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${room}.`

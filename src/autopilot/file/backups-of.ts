@@ -4,6 +4,7 @@ import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {parseSize} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
+import {parseReadBack} from '../catalog/read-back.js'
 import type {BackupSettings, DestinationSettings} from '../settings/settings.js'
 import {secretOf, variablesOf, type Reading} from './reading.js'
 import type {RawBackup, RawCopy} from './schema.js'
@@ -27,6 +28,7 @@ export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
       maxAgeMs: raw.max_age === undefined ? undefined : parseDuration(raw.max_age).unwrapOr(undefined),
+      readBack: raw.read_back === undefined ? undefined : parseReadBack(raw.read_back).unwrapOr(undefined),
       compressionLevel: raw.compression_level,
       fallbackCompression: raw.compression_algorithm === undefined ? ('gzip' as const) : undefined,
       variables: raw.environment_file === undefined ? undefined : variablesOf(raw.environment_file, reading),

@@ -17,6 +17,8 @@ export interface DraftChoices {
   readonly hosted?: readonly FoundService[]
   /** Folder on this computer for backups of files. */
   readonly root?: string | undefined
+  /** Default: `restic`. */
+  readonly backend?: 'files' | 'restic'
   /** Guests that are not backed up. */
   readonly except?: readonly string[]
   readonly channels?: readonly Fields[]
@@ -34,7 +36,7 @@ export function inline(value: unknown): string {
  * them. Without a draft, the file is for a computer without a cluster.
  */
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
-  const {channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
+  const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
   const {services = [], storage} = draft ?? {}
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
@@ -46,6 +48,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     '  schedule: "03:30"',
     `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`,
     `  ${set('root', root, '/mnt/backups', 'folder on this computer for files')}`,
+    `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
     copies.length === 0 ? `  #copies: ${COPY}  # another place for all backups` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
@@ -75,6 +78,10 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   return `${lines.join('\n')}\n`
 }
 
+const BACKEND_REMARKS = {
+  files: 'a full archive of the files every time; restic stores only changes',
+  restic: 'stores only changes; its generated password is in restic.password in the root folder',
+} as const
 const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", repository_password_file: ~/.homelab-copies}]'
 
 /** Returns a guest as a service in the autopilot file. */

@@ -17,6 +17,7 @@ import {
   webAddress,
   words,
 } from '../settings/fields.js'
+import {parseReadBack} from '../catalog/read-back.js'
 import {CHECKS} from '../checks/list.js'
 import {isSecret, type ChannelKind} from '../channels/kind.js'
 import {CHANNELS} from '../channels/list.js'
@@ -176,6 +177,13 @@ const destinationKeys = {
   max_age: optional(
     duration,
     'Age at which the newest backup at this destination is too old, such as `10d`. A copy destination with `max_age` or its own `schedule` may be offline until then. Default: two intervals of the schedule.',
+  ),
+  read_back: optional(
+    titled(
+      'percentage or size',
+      z.union([z.literal(0), z.string().check(z.refine((value) => parseReadBack(value).isOk()))]),
+    ),
+    'How much old data to read from this destination each month to detect damage: a share such as `25%`, a size such as `50GB`, or `0` for none. New data is always read back once. Default: all data every 28 days.',
   ),
 }
 
@@ -533,7 +541,7 @@ const common = {
   ),
   program_timeout: optional(
     duration,
-    'Time limit for programs such as tar and restic that have no shorter limit.',
+    'How long tar, restic and other transfers may go without progress. A transfer that keeps moving data has no time limit. For other programs that have no shorter limit, such as database dumps, this is the total time.',
     '12h',
   ),
   state_dir: optional(

@@ -17,11 +17,15 @@ const READS = 8
 export class AllGuests {
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Reads the guests of the cluster. If it does not answer, they stay as they were known; fails if none are known. */
-  async refresh(pve: Result<Pve, Failure>): Promise<Result<readonly KnownGuest[], Failure>> {
+  /**
+   * Reads the guests of the cluster. If it does not answer, they stay as they were known; fails if none are known.
+   * @param isQuick leaves the identities of guests without backups to a later refresh, because each costs a request. Never set
+   * this before a backup: without its identity, a renamed guest looks like a new one.
+   */
+  async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
     const before = state.guests(settings.file)
-    const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before)
+    const read = pve.isErr() ? err(pve.error) : await this.next(pve.value, before, isQuick)
     if (read.isErr() && before.length === 0) return err(read.error)
     // The config file may have changed, so the names are checked even without the cluster.
     const next = read.isOk() ? read.value : nextGuests(before, [], settings.guests?.listed ?? [], () => false)
@@ -35,7 +39,11 @@ export class AllGuests {
     return this.autopilot.catalog.hasReplicas(service)
   }
 
-  private async next(pve: Pve, before: readonly KnownGuest[]): Promise<Result<KnownGuest[], Failure>> {
+  private async next(
+    pve: Pve,
+    before: readonly KnownGuest[],
+    isQuick: boolean,
+  ): Promise<Result<KnownGuest[], Failure>> {
     const inventory = pve.repository(Inventory)
     const found = await inventory.current({})
     if (found.isErr()) return err(found.error)
@@ -43,7 +51,7 @@ export class AllGuests {
     const guests = this.withTemplates(
       found.value.guests.filter((guest) => !isTestGuest(guest, restoreTests.vmids)).sort(byVmid),
     )
-    const seen = await this.identified(pve, guests, before)
+    const seen = await this.identified(pve, guests, before, isQuick)
     // A guest may be missing only because this login may not see it, or because it is just being migrated.
     const missing = before.filter((one) => !one.isGone && !guests.some(({vmid}) => vmid === one.vmid))
     const deleted = new Set<number>()
@@ -68,13 +76,19 @@ export class AllGuests {
     pve: Pve,
     guests: readonly Guest[],
     before: readonly KnownGuest[],
+    isQuick: boolean,
   ): Promise<readonly SeenGuest[]> {
-    const isKnown = ({name, vmid}: Guest): boolean =>
-      name !== undefined &&
-      before.some(
-        (known) => known.vmid === vmid && known.name === name && !known.isGone && known.identity !== undefined,
-      )
-    const unread = guests.filter((guest) => !isNameUnknown(guest) && !guest.template && !isKnown(guest))
+    const {catalog} = this.autopilot
+    const needsIdentity = ({name, vmid}: Guest): boolean => {
+      if (name === undefined) return true
+      const entries = before.filter((known) => known.vmid === vmid)
+      const isUnchanged = (known: KnownGuest): boolean => known.name === name && !known.isGone
+      if (entries.some((known) => isUnchanged(known) && known.identity !== undefined)) return false
+      if (!isQuick || !entries.every(isUnchanged)) return true
+      const services = [name, ...entries.map(({listedAs, service}) => listedAs ?? service)]
+      return services.some((service) => catalog.hasReplicas(service))
+    }
+    const unread = guests.filter((guest) => !isNameUnknown(guest) && !guest.template && needsIdentity(guest))
     const configs = await fanOut(
       unread,
       ({vmid}) => String(vmid),

@@ -20,6 +20,7 @@ export const domainFiles: ServiceFiles = {
   },
   foreignHint: ({name}) =>
     `If its disks belong there, add the folder to backup_paths of ${name}. To inspect the backup: --to DIR`,
+  hasDiskImages: true,
   freeze: (service, programs) => run(FREEZE, service, programs),
   thaw: (service, programs) => run(THAW, service, programs),
   async beforeRestore(service, programs) {

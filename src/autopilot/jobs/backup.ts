@@ -9,21 +9,25 @@ import type {Async} from '../catalog/payload.js'
 import type {Label, Receipt} from '../catalog/records.js'
 import {findingStatus, type FindingStatus} from '../catalog/status.js'
 import {addressOf} from '../programs/program.js'
-import {failureText, ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {failureText, ServiceRuns, type Notice, type RunResult} from '../runs/service-runs.js'
 import {leftOutText, type Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
 import type {ServiceStep, Step} from '../state/state.js'
 import {newestIntact} from './backups.js'
 import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
+import {reviewSpace, type DestinationForecast} from './forecast.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
+import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './maintenance.js'
 import {sharingFiles} from './overlap.js'
-import {scanTarget} from './scan.js'
-import {expiredAt, maintain, recordStored, storeReplica} from './store.js'
+import {ScanBatch, scanTarget} from './scan.js'
+import {recordStored, storeReplica, type StoreOptions} from './store.js'
 
-export interface BackupOptions extends RunOptions {
+export interface BackupOptions extends StoreOptions {
   /** Acknowledges what was already reported for these services, and empty paths in a first backup. No check is skipped. */
   readonly accept: boolean
+  /** Called after a run that has made the first backup of a service. */
+  readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
 }
 
 /** The new backup of a service. */
@@ -50,6 +54,7 @@ export interface BackupPreview {
   readonly destination: string
   /** Old backups that would be deleted. */
   readonly delete: readonly string[]
+  readonly warnings?: readonly string[]
 }
 
 /** Runs that back up services. Every backup that can be read and stored is kept; what looks wrong in it becomes a finding. */
@@ -59,19 +64,26 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   protected override readonly alertsByAge = true
 
   /** Returns where a backup would be stored now, and which old ones would be deleted. */
-  preview(service: ServiceSettings): Async<BackupPreview> {
+  preview(service: ServiceSettings, batch?: ScanBatch): Async<BackupPreview> {
     const {autopilot} = this
     const target = primaryTarget(autopilot.settings, service)
     const time = autopilot.timing.now()
     return safeTry(async function* () {
       const destination = yield* autopilot.drivers.destination(target)
-      yield* autopilot.drivers.source(service).check()
-      const description = yield* destination.describe()
-      yield* scanTarget(autopilot, target)
+      const source = autopilot.drivers.source(service)
+      yield* source.check(batch)
+      const reason = destination.accepts.includes('fileSet') ? await source.whyNoFileSet?.() : undefined
+      const description = yield* destination.describe(batch)
+      yield* scanTarget(autopilot, target, {batch})
       const receipt = {id: '', run: '', time, sizeBytes: 0}
       const planned = {receipt, observations: [{kind: 'read', at: time, sizeBytes: 0} as const]}
       const expired = expiredAt(autopilot, target, time, [planned])
-      return ok({service: service.name, destination: description, delete: expired.map(({id}) => id)})
+      return ok({
+        service: service.name,
+        destination: description,
+        delete: expired.map(({id}) => id),
+        ...(reason !== undefined && {warnings: [`each backup reads all files, as one tar stream: ${reason}`]}),
+      })
     })
   }
 
@@ -86,21 +98,45 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     return {event: 'backup_success', text: lines.join('\n')}
   }
 
+  protected override async carryOut(
+    run: string,
+    services: readonly ServiceSettings[],
+    options: BackupOptions,
+  ): Promise<RunResult<ServiceResult>> {
+    const {autopilot} = this
+    const targets = services.map((service) => primaryTarget(autopilot.settings, service))
+    const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
+    const {results} = await super.carryOut(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
+    const updated = targets.flatMap((target) => {
+      const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
+      return replica === undefined ? [] : {target, time: replica.receipt.time}
+    })
+    const maintained = await maintainPools(autopilot, run, updated)
+    const completed = this.amend(run, results, (value, name) => {
+      const maintenance = maintained.get(name)
+      return maintenance && withMaintenance(autopilot, value, maintenance)
+    })
+    const hasFirstBackup = added.some(({name}) => autopilot.catalog.hasReplicas(name))
+    const forecasts = await reviewSpace(autopilot, hasFirstBackup)
+    if (hasFirstBackup) options.onForecast?.(forecasts)
+    return {run, results: completed}
+  }
+
   protected async work(
     run: string,
     service: ServiceSettings,
-    {accept}: BackupOptions,
+    {accept, batch}: BackupOptions,
     before: Step,
   ): Promise<Result<ServiceResult, Failure>> {
     const {autopilot} = this
-    const {catalog, settings, state, timing} = autopilot
+    const {catalog, settings, state} = autopilot
     const target = primaryTarget(settings, service)
     return safeTry(async function* () {
       const unfinished = unfinishedRestore(autopilot, service)
       if (unfinished !== undefined && !accept) return err(notRestored(service.name, unfinished))
       state.closeRestores(service.name, run)
       if (accept) acknowledgeReported(autopilot, target)
-      await scanBeforeBackup(autopilot, target)
+      await scanBeforeBackup(autopilot, target, batch)
 
       // A run that was killed may have stored its backup already. Only a finished receipt has components.
       const finished = catalog
@@ -109,24 +145,36 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       const isResumed = before.state !== 'planned'
       const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, accept, isResumed}))
       const {receipt} = made
-      const {deleted, warnings} = await maintain(autopilot, target, receipt)
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
       if (made.cleanupFailure !== undefined) return err(notStarted(service.name, receipt.id, made.cleanupFailure))
 
-      const findings = catalog.openFindings(service.name).filter(({destination}) => destination === undefined)
       const leftOut = (receipt.components ?? []).filter((component) => component.leftOut && !component.isIntended)
-      const allWarnings = [...(receipt.warnings ?? []), ...warnings]
-      return ok({
+      const result = {
         service: service.name,
         run,
         backup: receipt.id,
         time: new Date(receipt.time).toISOString(),
         sizeBytes: receipt.sizeBytes,
-        deleted,
-        ...(allWarnings.length > 0 && {warnings: allWarnings}),
+        deleted: [],
+        ...defined({warnings: receipt.warnings}),
         ...(leftOut.length > 0 && {leftOut}),
-        ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding, timing.now()))}),
-      })
+      }
+      return ok(withMaintenance(autopilot, result, maintenance))
     })
+  }
+}
+
+/** Maintenance reads older backups, so it may have opened or resolved findings. */
+function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
+  const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
+  const warnings = [...earlier, ...maintenance.warnings]
+  const findings = catalog.openFindings(result.service).filter(({destination}) => destination === undefined)
+  return {
+    ...backup,
+    deleted: maintenance.deleted,
+    ...(warnings.length > 0 && {warnings}),
+    ...defined({leftOut}),
+    ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding, timing.now()))}),
   }
 }
 
@@ -186,8 +234,8 @@ function makeBackup(
  * Brings the catalog up to date, so that the new backup is compared with the right one. A failed scan does not prevent the backup.
  * If the primary destination has no backups, for example on a new disk, the copies say what the service used to contain.
  */
-async function scanBeforeBackup(autopilot: Autopilot, target: Target): Promise<void> {
-  const scanned = await scanTarget(autopilot, target)
+async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
+  const scanned = await scanTarget(autopilot, target, {batch})
   if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
   const unknown = copyTargets(autopilot.settings, [target.service]).filter(
     (copy) => autopilot.catalog.scan(copy) === undefined,

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
+import type {FileQuery} from '../catalog/destination.js'
 import type {Async, Payload} from '../catalog/payload.js'
 import type {Damage, FileEntry, Finding, Receipt} from '../catalog/records.js'
 import {heldReplicas} from '../catalog/retention.js'
@@ -12,7 +13,7 @@ import {assess, isUsable, verdict} from '../catalog/verdict.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 import {reviewTarget} from './findings.js'
-import {scanTarget} from './scan.js'
+import {scanTarget, type ScanOptions} from './scan.js'
 
 const YEAR_MS = 365 * DAY_MS
 
@@ -43,12 +44,9 @@ export function isSeen({catalog, settings, timing}: Autopilot, target: Target): 
   return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).state === 'ok'
 }
 
-/**
- * Scans a target and returns its backups, including foreign ones, newest first.
- * @param withOthers also list the backups of former guests and on other storages, which may be slow
- */
-export function listBackups(autopilot: Autopilot, target: Target, {withOthers = false} = {}): Async<Backup[]> {
-  return scanTarget(autopilot, target, withOthers).map(({foreign}) =>
+/** Scans a target and returns its backups, including foreign ones, newest first. */
+export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
+  return scanTarget(autopilot, target, options).map(({foreign}) =>
     [...knownBackups(autopilot, target), ...foreign.map((backup) => withPlace(target, backup))].sort(
       (a, b) => b.time - a.time,
     ),
@@ -126,11 +124,12 @@ export function readFileList(
   autopilot: Autopilot,
   service: ServiceSettings,
   backup: Pick<Backup, 'place'> & Receipt,
+  query?: FileQuery,
 ): Async<readonly FileEntry[]> {
   const target = targetOf(autopilot, service, backup)
   return autopilot.drivers
     .destination(target)
-    .andThen((destination) => destination.files(backup))
+    .andThen((destination) => destination.files(backup, query))
     .orTee(({kind, message}) => {
       if (kind === 'check-failed') recordDamage(autopilot, target, backup, {message})
     })

@@ -20,7 +20,7 @@ import {targetStatus} from '../catalog/target-status.js'
 import {assess} from '../catalog/verdict.js'
 import {Outbox} from '../channels/outbox.js'
 import type {NotificationEvent} from '../settings/notification.js'
-import {primaryTarget, targetsOf, type Target} from '../settings/target.js'
+import {PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 
 /** The findings that follow from the replicas of a target. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
@@ -36,6 +36,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'files-lost': () => 'files deleted or overwritten',
   'guest-replaced': () => 'guest was replaced',
   'history-deleted': (noun) => `${plural(noun)} were deleted`,
+  'low-space': () => 'not enough space',
   'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
   'replica-damaged': (noun) => `damaged ${noun}`,
   'shared-disk': () => 'copies are not on a separate disk',
@@ -236,7 +237,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
-  const reported = new Set(catalog.findings(ALL_SERVICES).map(({destination}) => destination))
+  const findings = catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'shared-disk')
+  const reported = new Set(findings.map(({destination}) => destination))
   const unreported = targets.filter(({destination}) => !reported.has(destination.name))
   const byDevice = new Map<number, Target[]>()
   for (const target of unreported) {
@@ -273,7 +275,8 @@ function reviewDisks(autopilot: Autopilot): void {
       message: `the copies in ${name} are on ${shared}, and would be lost with it`,
       nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
-    reportFindings(autopilot, {service: ALL_SERVICES, destination: name}, shared === undefined ? [] : [draft])
+    const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}
+    reportFindings(autopilot, scope, shared === undefined ? [] : [draft])
   }
 }
 
@@ -311,7 +314,7 @@ function eventOf({kind, severity}: Finding): NotificationEvent {
 }
 
 function nameOf({destination, service}: Finding): string {
-  return [service, destination].filter(Boolean).join('@')
+  return [service, destination].filter(Boolean).join('@') || PRIMARY
 }
 
 /** Service names have no `#`, so a finding never shares its subject with the backup runs of a service. */

@@ -1,8 +1,10 @@
-import {ok, Result, safeTry} from 'neverthrow'
+import {ok, okAsync, Result, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
-import type {Written} from '../catalog/destination.js'
+import {FileStore} from '../catalog/changes/file-store.js'
+import {FileTable} from '../catalog/changes/file-table.js'
+import type {FileQuery, Written} from '../catalog/destination.js'
 import {backupsToCompare, inspect, type Inspection, type InspectionInput} from '../catalog/inspection.js'
 import type {Async} from '../catalog/payload.js'
 import {FINDING_KINDS, type FileEntry, type Hold, type Label, type Receipt} from '../catalog/records.js'
@@ -15,11 +17,13 @@ import {REPLICA_FINDINGS} from './findings.js'
 
 /** The kinds of findings that come from comparing a new backup with earlier ones. */
 export const CONTENT_FINDINGS = FINDING_KINDS.filter(
-  (kind) => ![...REPLICA_FINDINGS, 'prune-failed', 'shared-disk'].includes(kind),
+  (kind) => ![...REPLICA_FINDINGS, 'low-space', 'prune-failed', 'shared-disk'].includes(kind),
 )
 
 /** How many replicas are tried for the previous file list. Each attempt may read a whole archive. */
 const MAX_ATTEMPTS = 4
+
+type TableReader = (backup: Backup) => Async<FileTable>
 
 /** Returns the complete backups of a service at all destinations, newest first. The primary replica comes before its copies. */
 export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): Backup[] {
@@ -44,10 +48,11 @@ export function inspectBackup(
   const {catalog} = autopilot
   const earlier = earlierBackups(autopilot, service).filter((backup) => backup.run !== run)
   return safeTry(async function* () {
-    const files = written.files === undefined ? undefined : yield* written.files()
-    const previous = await previousBackup(autopilot, service, earlier, files !== undefined)
+    const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
+    const readFiles = files && tableReader(autopilot, service, files, written.sameAs)
+    const previous = await previousBackup(earlier, readFiles)
     const isHere = previous?.files !== undefined && previous.receipt.place === undefined
-    const diff = isHere ? await written.modifiedSince?.(previous.receipt) : undefined
+    const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
     const modified = diff?.unwrapOr(undefined)
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
     // Sizes and modification times are still compared, but they miss encryption that preserves both.
@@ -55,17 +60,15 @@ export function inspectBackup(
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
     const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
     const history = catalog.history(service.name)
-    const holds = files === undefined ? [] : backupsToCompare(history, findings)
-    const earlierFiles = await heldFileLists(autopilot, service, earlier, holds)
+    const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
     const input = {
       service: service.name,
       current: {...current, ...defined({files, modified})},
       findings,
       earlier,
-      earlierFiles,
       configuredPaths: service.paths,
       volatile: service.volatile ?? [],
-      ...defined({previous, history}),
+      ...defined({previous, history, earlierFiles}),
     }
     return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
   })
@@ -78,19 +81,47 @@ function withoutComparison({current, findings, history, previous}: InspectionInp
   return {components: current.components, findings, history: {baselines: [...recorded, ...unchecked]}}
 }
 
-/** Returns the file lists of held backups by run, each from the first replica that can be read. */
-async function heldFileLists(
+/** Reads a file list into a table, without keeping its entries in memory. */
+function readTable(read: (query: FileQuery) => Async<readonly FileEntry[]>, store: FileStore): Async<FileTable> {
+  let table = new FileTable(store)
+  const query: FileQuery = {
+    onStart: () => (table = new FileTable(store)),
+    select: (file) => void table.add(file),
+  }
+  return read(query).map((unselected) => {
+    for (const file of unselected) table.add(file)
+    return table
+  })
+}
+
+/** Returns a function that reads the file list of an earlier backup, once for all of its replicas. */
+function tableReader(
   autopilot: Autopilot,
   service: ServiceSettings,
+  current: FileTable,
+  sameAs: Receipt | undefined,
+): TableReader {
+  const tables = new Map<string, FileTable>(sameAs === undefined ? [] : [[sameAs.run, current]])
+  return (backup) => {
+    const known = tables.get(backup.run)
+    if (known !== undefined) return okAsync(known)
+    const read = readTable((query) => readFileList(autopilot, service, backup, query), current.store)
+    return read.andTee((table) => tables.set(backup.run, table))
+  }
+}
+
+/** Returns the file lists of held backups by run, each from the first replica that can be read. */
+async function heldFileLists(
   earlier: readonly Backup[],
   holds: readonly Hold[],
-): Promise<Map<string, readonly FileEntry[]>> {
-  const lists = new Map<string, readonly FileEntry[]>()
+  readFiles: TableReader,
+): Promise<Map<string, FileTable>> {
+  const lists = new Map<string, FileTable>()
   // The file list of a damaged backup is often intact. Without a list, a finding could never be resolved.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
-    const files = await readFileList(autopilot, service, backup)
+    const files = await readFiles(backup)
     if (files.isOk()) lists.set(backup.run, files.value)
   }
 
@@ -99,15 +130,14 @@ async function heldFileLists(
 
 /** Damage to the previous backup must not hide a loss, so its copies and then older backups stand in for it. */
 async function previousBackup(
-  autopilot: Autopilot,
-  service: ServiceSettings,
   earlier: readonly Backup[],
-  needsFiles: boolean,
-): Promise<{readonly receipt: Backup & Receipt; readonly files?: readonly FileEntry[]} | undefined> {
-  const readable = needsFiles ? earlier.filter(({state}) => state !== 'damaged').slice(0, MAX_ATTEMPTS) : []
+  readFiles: TableReader | undefined,
+): Promise<{readonly receipt: Backup & Receipt; readonly files?: FileTable} | undefined> {
+  const needsFiles = readFiles !== undefined
+  const readable = earlier.filter(({state}) => state !== 'damaged').slice(0, MAX_ATTEMPTS)
   for (const receipt of readable) {
-    const files = await readFileList(autopilot, service, receipt)
-    if (files.isOk()) return {receipt, files: files.value}
+    const files = await readFiles?.(receipt)
+    if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
   // A hypervisor finishes its backup even if the run is killed. Such a backup was never inspected, and may already lack the data.

@@ -13,9 +13,10 @@ import type {Step} from '../state/state.js'
 import type {ServiceResult} from './backup.js'
 import {openBackup} from './backups.js'
 import {reviewTarget} from './findings.js'
-import {scanTarget} from './scan.js'
+import {maintainPools, maintainUnlessPooled, type Maintenance} from './maintenance.js'
+import {ScanBatch, scanTarget} from './scan.js'
 import {readReplica, refreshTargets, scrubTarget} from './scrub.js'
-import {maintain, recordStored, storeReplica} from './store.js'
+import {recordStored, storeReplica, type StoreOptions} from './store.js'
 
 export interface CopyResult {
   readonly service: string
@@ -31,7 +32,7 @@ export interface CopyResult {
 }
 
 /** Runs that copy the newest backups to the other destinations. */
-export class CopyRuns extends Runs<Target, CopyResult, RunOptions> {
+export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   protected readonly kind = 'copy'
 
   /** Copies the backups of a run to the destinations without their own schedule, and adds that to the results. */
@@ -117,10 +118,29 @@ export class CopyRuns extends Runs<Target, CopyResult, RunOptions> {
     return isReported ? undefined : {event: 'backup_failed', text: failureText(result.error)}
   }
 
+  protected override async carryOut(
+    run: string,
+    targets: readonly Target[],
+    options: StoreOptions,
+  ): Promise<RunResult<CopyResult>> {
+    const {autopilot} = this
+    const {results} = await super.carryOut(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
+    const updated = targets.flatMap((target) => {
+      const result = results.find((candidate) => candidate.target === target.name)
+      return result?.ok === true ? {target, time: Date.parse(result.value.time)} : []
+    })
+    const maintained = await maintainPools(autopilot, run, updated)
+    const completed = this.amend(run, results, (value, name) => {
+      const maintenance = maintained.get(name)
+      return maintenance && withMaintenance(value, maintenance)
+    })
+    return {run, results: completed}
+  }
+
   protected async work(
     run: string,
     target: Target,
-    _options: RunOptions,
+    {batch}: StoreOptions,
     before: Step,
   ): Promise<Result<CopyResult, Failure>> {
     const {autopilot} = this
@@ -139,20 +159,24 @@ export class CopyRuns extends Runs<Target, CopyResult, RunOptions> {
         return fail('not-found', `no verified backup of ${service.name} found`, {hint})
       }
 
-      const {isNew, receipt} = yield* ensureCopy(autopilot, target, original, isResumed)
-      const {deleted, warnings} = await maintain(autopilot, target, receipt)
-      return ok({
+      const {isNew, receipt} = yield* ensureCopy(autopilot, target, original, {batch, isResumed})
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      const result = {
         service: service.name,
         place: destination.name,
         backup: receipt.id,
         time: new Date(receipt.time).toISOString(),
         sizeBytes: receipt.sizeBytes,
         isNew,
-        deleted,
-        ...(warnings.length > 0 && {warnings}),
-      })
+        deleted: [],
+      }
+      return ok(withMaintenance(result, maintenance))
     })
   }
+}
+
+function withMaintenance(result: CopyResult, {deleted, warnings}: Maintenance): CopyResult {
+  return {...result, deleted, ...(warnings.length > 0 && {warnings})}
 }
 
 /** Returns the targets that receive copies now. */
@@ -165,11 +189,16 @@ export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[
  * Fails with `not-supported` if a target accepts no form in which the primary destination offers its backups.
  * @param original the backup to copy; by default, the next one
  */
-export function checkCopyable({drivers, settings}: Autopilot, target: Target, original?: Receipt): Async<void> {
+export function checkCopyable(
+  {drivers, settings}: Autopilot,
+  target: Target,
+  original?: Receipt,
+  batch?: object,
+): Async<void> {
   return safeTry(async function* () {
     const primary = yield* drivers.destination(primaryTarget(settings, target.service))
     const {accepts} = yield* drivers.destination(target)
-    return primary.checkCopyable?.(accepts, original) ?? ok()
+    return primary.checkCopyable?.(accepts, original, batch) ?? ok()
   })
 }
 
@@ -187,11 +216,11 @@ function ensureCopy(
   autopilot: Autopilot,
   target: Target,
   original: Receipt,
-  isResumed: boolean,
+  {batch, isResumed}: {readonly batch: ScanBatch | undefined; readonly isResumed: boolean},
 ): Async<{readonly receipt: Receipt; readonly isNew: boolean}> {
   const {catalog, state} = autopilot
   return safeTry(async function* () {
-    const {destination} = yield* scanTarget(autopilot, target)
+    const {destination} = yield* scanTarget(autopilot, target, {batch})
     const ofBackup = (): Replica[] =>
       catalog
         .replicas(target)

@@ -11,7 +11,9 @@ import type {
   RestoreTarget,
 } from '../catalog/restorer.js'
 import type {Backup} from '../catalog/selection.js'
+import {isWithin} from '../programs/compose-project.js'
 import {ServiceRuns, type RunOptions} from '../runs/service-runs.js'
+import {Transfers} from '../runs/transfers.js'
 import type {Outcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Step} from '../state/state.js'
@@ -39,7 +41,17 @@ export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
    */
   preview(service: ServiceSettings, order: RestoreOrder, isNamed: boolean): Async<RestorePlan> {
     const isResumed = this.begun(service, order) !== undefined
-    return this.autopilot.drivers.source(service).planRestore(this.request(service, order, {isNamed, isResumed}))
+    const request = this.request(service, order, {isNamed, isResumed})
+    const supported = order.part === undefined ? ok() : this.checkPartInPlace(service)
+    return supported.asyncAndThen(() => this.autopilot.drivers.source(service).planRestore(request))
+  }
+
+  /** Fails with `not-supported` if a service can be restored in place only as a whole. */
+  checkPartInPlace(service: ServiceSettings): Result<void, Failure> {
+    if (this.autopilot.drivers.source(service).capabilities.partInPlace) return ok()
+    return fail('not-supported', `cannot restore single files of ${service.name} in place: it is a guest or a plugin`, {
+      hint: 'Use --path with --to DIR and copy the files, or use --in-place without --path',
+    })
   }
 
   /** Records and performs a restore that `preview` has accepted. Fails with a `RestoreFailure`. */
@@ -100,29 +112,33 @@ export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
       state.setProgress(run, service.name, recorded)
     }
 
-    const restored = await safeTry(async function* () {
-      yield* idle
-      record({hasBegun: order.inPlace})
-      const done = yield* drivers.source(service).restore(request, {
-        isScheduled,
-        progress: defined({before: order.before, staged: order.staged, task: upid}),
-        onProgress: record,
-        onTask: (task) => state.setTask(run, service.name, task),
+    const restore = () =>
+      safeTry(async function* () {
+        yield* idle
+        record({hasBegun: order.inPlace})
+        const done = yield* drivers.source(service).restore(request, {
+          isScheduled,
+          progress: defined({before: order.before, staged: order.staged, task: upid}),
+          onProgress: record,
+          onTask: (task) => state.setTask(run, service.name, task),
+        })
+        if (order.inPlace)
+          state.closeRestores(service.name, run, (open) => covers(order, open.result as unknown as RestoreOrder))
+        return ok(done)
       })
-      if (order.inPlace) state.closeRestores(service.name, run)
-      return ok(done)
-    })
+    const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
+    const restored = await this.autopilot.part(Transfers).track(label, restore)
     // An earlier attempt may have left the original half restored, even if this attempt has changed nothing.
     return restored.mapErr((failed) => (order.hasBegun === true ? {isPartial: true, ...failed} : failed))
   }
 
   private request(
     service: ServiceSettings,
-    {as, from: backup, inPlace, target}: RestoreOrder,
+    {as, from: backup, inPlace, part, target}: RestoreOrder,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
-    return {backup, open, inPlace, ...defined({as, target}), ...flags}
+    return {backup, open, inPlace, ...defined({as, part, target}), ...flags}
   }
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
@@ -161,5 +177,11 @@ function withoutSummary(backup: Backup): Backup {
 }
 
 function isSame(a: RestoreOrder, b: RestoreOrder): boolean {
-  return a.from.id === b.from.id && a.inPlace === b.inPlace && a.target === b.target && a.as === b.as
+  const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as
+  return a.from.id === b.from.id && a.part?.path === b.part?.path && isSameTarget
+}
+
+/** True if a restore in place has overwritten everything that an interrupted one may have left incomplete. */
+function covers(done: RestoreOrder, interrupted: RestoreOrder): boolean {
+  return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')
 }

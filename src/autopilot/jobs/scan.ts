@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
@@ -17,6 +18,8 @@ import {applyFindings, reviewTarget} from './findings.js'
 
 /** Maximum length of a Linux host name. Anyone may have written the name in a foreign backup. */
 const MAX_NAME_LENGTH = 64
+/** A run can take days, and a listing from its start says nothing about the destination then. */
+const MAX_BATCH_AGE_MS = 300_000
 
 export interface Scanned {
   readonly destination: Destination
@@ -24,18 +27,49 @@ export interface Scanned {
   readonly foreign: readonly Backup[]
 }
 
+/** Lets the scans of several targets share their requests, such as one listing of a storage for all of its guests. */
+export class ScanBatch {
+  readonly #before: ReadonlyMap<string, readonly Replica[]>
+  readonly #startedAt: number
+
+  constructor(
+    private readonly autopilot: Autopilot,
+    targets: readonly Target[],
+  ) {
+    this.#before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
+    this.#startedAt = autopilot.timing.now()
+  }
+
+  /** Returns the replicas that the catalog had before the first request; undefined if the target needs a request of its own. */
+  replicasBefore({name}: Target): readonly Replica[] | undefined {
+    const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
+    return isCurrent ? this.#before.get(name) : undefined
+  }
+}
+
+export interface ScanOptions {
+  /** Also list the backups of former guests and on other storages, which may be slow. */
+  readonly withOthers?: boolean
+  readonly batch?: ScanBatch | undefined
+}
+
 /**
  * Lists a target, and records in the catalog what has appeared, changed or disappeared. A failure is recorded too.
  * Fails with `config-invalid` if the destination is only another address of an earlier destination of the service.
  */
-export function scanTarget(autopilot: Autopilot, target: Target, withOthers = false): Async<Scanned> {
+export function scanTarget(
+  autopilot: Autopilot,
+  target: Target,
+  {batch, withOthers = false}: ScanOptions = {},
+): Async<Scanned> {
   const {catalog, drivers, signal, state} = autopilot
   // Another process may store a replica while the listing is under way. That one is not missing.
-  const before = catalog.replicas(target)
+  const batched = batch?.replicasBefore(target)
+  const before = batched ?? catalog.replicas(target)
   const known = before.map(({receipt}) => receipt)
   return safeTry(async function* () {
     const destination = yield* drivers.destination(target)
-    const listing = yield* destination.list({known, withOthers})
+    const listing = yield* destination.list({known, withOthers, ...defined({batch: batched && batch})})
     yield* checkDistinct(autopilot, target, listing)
     const foreign = state.transaction(() =>
       recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),

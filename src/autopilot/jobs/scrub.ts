@@ -1,19 +1,20 @@
 import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Destination} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
+import {dailyShare, MAX_CATCH_UP_DAYS} from '../catalog/read-back.js'
 import type {Receipt} from '../catalog/records.js'
 import {UNSIGNED, type Backup} from '../catalog/selection.js'
 import {assess} from '../catalog/verdict.js'
+import {Transfers} from '../runs/transfers.js'
 import type {Target} from '../settings/target.js'
 import {formerAddressHint} from './backups.js'
 import {reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
-import {scanTarget} from './scan.js'
+import {ScanBatch, scanTarget} from './scan.js'
 
-/** Every replica is read again within this number of days. */
-const CYCLE_DAYS = 28
 /** A little less than a day, so that a nightly run that starts a minute early does not skip its reads. */
 const DAILY_MS = 22 * 3_600_000
 const PARALLEL_SCANS = 4
@@ -29,16 +30,17 @@ export async function refreshTargets(
   targets: readonly Target[],
   budgetBytes = Infinity,
 ): Promise<void> {
-  const {signal, state} = autopilot
+  const {catalog, signal, state} = autopilot
+  const batch = new ScanBatch(autopilot, targets)
   const refresh = (target: Target) =>
-    scanTarget(autopilot, target).andThen(({destination}) =>
+    scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
       // A run may be deleting replicas, which a read would mistake for damage.
       state.isRunning(target.name) ? ok() : scrubTarget(autopilot, target, destination, budgetBytes / targets.length),
     )
   // The primary destination comes first, because a copy's destination is compared with it.
   for (const isPrimary of [true, undefined]) {
     const group = targets.filter(({destination}) => destination.isPrimary === isPrimary)
-    await fanOut(group, ({name}) => name, refresh, {parallel: PARALLEL_SCANS, signal})
+    await catalog.batchScans(() => fanOut(group, ({name}) => name, refresh, {parallel: PARALLEL_SCANS, signal}))
   }
 
   const unconfirmed = targetsOnSameDevice(autopilot).filter(({name}) => !targets.some((target) => target.name === name))
@@ -46,7 +48,7 @@ export async function refreshTargets(
   if (!signal.aborted) reviewAll(autopilot)
 }
 
-/** Reads the replicas that have changed, the newest one if it was never read, and once a day those that were read longest ago. */
+/** Reads the replicas that have changed, the newest one if it was never read, and those that were read longest ago, within `read_back`. */
 export function scrubTarget(
   autopilot: Autopilot,
   target: Target,
@@ -62,26 +64,76 @@ export function scrubTarget(
     ({condition, needsRead}, index) => needsRead && (condition !== 'unread' || index === 0),
   )
 
-  const share = Math.ceil(replicas.length / CYCLE_DAYS)
   const isRecent = ({readAt}: {readonly readAt: number}): boolean => Math.abs(timing.now() - readAt) < DAILY_MS
-  const rereadToday = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
-  const daily = replicas
-    .filter((replica) => !isRecent(replica))
+  const mayReread = budgetBytes === Infinity
+  const oldest = replicas
+    .filter((replica) => mayReread && !isRecent(replica) && !urgent.includes(replica))
     .sort((a, b) => a.readAt - b.readAt)
-    .slice(0, budgetBytes === Infinity ? Math.max(0, share - rereadToday.length) : 0)
 
   return safeTry(async function* () {
     let remainingBytes = budgetBytes
     let hasDamage = false
-    for (const {receipt} of new Set([...urgent, ...daily])) {
+    const read = (receipt: Receipt): Async<void> =>
+      readReplica(autopilot, target, destination, receipt, 'routine').map((damage) => {
+        hasDamage ||= damage !== undefined
+      })
+
+    for (const {receipt} of urgent) {
       if (receipt.sizeBytes > remainingBytes) continue
       remainingBytes -= receipt.sizeBytes
-      const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
-      hasDamage ||= damage !== undefined
+      yield* read(receipt)
+    }
+
+    if (destination.isPooled) {
+      // The repository keeps the budget for its data itself. Any routine read starts its daily check.
+      const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
+      const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
+      for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
+    } else if (oldest.length > 0) {
+      const receipts = oldest.map(({receipt}) => receipt)
+      yield* rereadWithinBudget(autopilot, target, receipts, read)
     }
 
     // Damage in a repository may affect other replicas, which only a new listing shows.
     if (hasDamage) yield* scanTarget(autopilot, target)
+    return ok()
+  })
+}
+
+/** A replica can only be read completely, so each read postpones the next one by the time that its bytes take from the budget. */
+function rereadWithinBudget(
+  {catalog, settings, state, timing}: Autopilot,
+  target: Target,
+  receipts: readonly Receipt[],
+  read: (receipt: Receipt) => Async<void>,
+): Async<void> {
+  const {readBack} = target.destination.backup
+  const bytesOf = (stored: Target): number =>
+    catalog
+      .replicas(stored)
+      .reduce((sum, replica) => sum + (assess(replica).condition === 'missing' ? 0 : replica.receipt.sizeBytes), 0)
+  // All services at a destination share a budget in bytes.
+  const sharing = readBack !== undefined && 'bytes' in readBack ? settings.services : []
+  const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
+  const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
+  const targetBytes = Math.max(1, bytesOf(target))
+  // Disks that take turns at one path each have their own budget.
+  const {address, medium} = catalog.scan(target) ?? {}
+  const key = `read-back ${JSON.stringify([target.name, address, medium])}`
+
+  return safeTry(async function* () {
+    if (cycleMs === Infinity) return ok()
+    const now = timing.now()
+    const recorded = state.lastTime(key) ?? now
+    // A time beyond one cycle comes from a smaller budget or a wrong clock.
+    let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
+    for (const receipt of receipts) {
+      if (dueAt > now) break
+      yield* read(receipt)
+      dueAt += Math.floor((cycleMs * receipt.sizeBytes) / targetBytes)
+      state.setLastTime(key, dueAt)
+    }
+
     return ok()
   })
 }
@@ -95,7 +147,9 @@ export function readReplica(
   depth: 'full' | 'routine',
 ): Async<string | undefined> {
   const {catalog, timing} = autopilot
-  return destination.verify(receipt, depth).map((result) => {
+  const label = {name: target.name, action: 'verifying', expectedBytes: receipt.sizeBytes}
+  const read = autopilot.part(Transfers).track(label, () => destination.verify(receipt, depth))
+  return read.map((result) => {
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
@@ -119,7 +173,7 @@ export function verifyTarget(
   return safeTry(async function* () {
     const {destination} = yield* scanTarget(autopilot, target)
     const own = autopilot.catalog.replicas(target).map((replica) => ({...replica.receipt, ...assess(replica)}))
-    const foreign = own.length > 0 ? [] : (yield* scanTarget(autopilot, target, true)).foreign
+    const foreign = own.length > 0 ? [] : (yield* scanTarget(autopilot, target, {withOthers: true})).foreign
     const candidates: readonly (Backup | (typeof own)[number])[] =
       own.length > 0 ? own : foreign.toSorted((a, b) => b.time - a.time)
     const chosen = candidates.slice(0, all ? undefined : 1)

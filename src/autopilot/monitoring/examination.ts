@@ -3,6 +3,8 @@ import {Outbox} from '../channels/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
 import type {Guest} from '../../domain/guest.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
 import {isInCluster} from '../settings/target.js'
 import {ALL_NODES} from '../settings/monitored.js'
@@ -13,15 +15,44 @@ const NOT_CHECKED = 'not checked'
 const CONNECTION = 'connection'
 /** SMART values are read less often than everything else, because that wakes sleeping disks. */
 const SMART_MS = 24 * 3_600_000
+/** Length of a step, in intervals of the health checks. The following numbers are steps: by default, five minutes each. */
+const STEP_INTERVALS = 5
+const FULL_STEPS = 12
+/** Checks that may send a request for each guest. Their open findings are checked less often. */
+const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'snapshots'])
+const COSTLY_STEPS = 4
 
 /** Reports what `homelab doctor` finds, once for each finding. */
 export class Examination {
   private smartAt = Number.NEGATIVE_INFINITY
+  private fullAt = Number.NEGATIVE_INFINITY
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Examines the cluster, and reports what is new and what was solved. */
-  async run(): Promise<void> {
+  /** The interval at which `runDue` must be called, in ms. */
+  get stepMs(): number {
+    return Math.min(DAY_MS, this.autopilot.settings.monitoring.intervalMs * STEP_INTERVALS)
+  }
+
+  /** Runs all checks if that is due, and otherwise only those with open findings, which somebody may be solving. */
+  async runDue(): Promise<void> {
+    const {state, timing} = this.autopilot
+    const steps = Math.round(Math.abs(timing.now() - this.fullAt) / this.stepMs)
+    if (steps >= Math.min(FULL_STEPS, DAY_MS / this.stepMs)) {
+      this.fullAt = timing.now()
+      return this.run()
+    }
+
+    const open = new Set(state.messages.open('finding').map(({key}) => key.split(' ')[1]))
+    const isDue = (check: CheckName): boolean => check !== 'smart' && (!COSTLY.has(check) || steps % COSTLY_STEPS === 0)
+    const due = CHECK_NAMES.filter((check) => open.has(check) && isDue(check))
+    // Without these checks, the others would report an unreachable node or storage as their own finding.
+    const causes: CheckName[] = due.some(needsStorages) ? [CONNECTION, 'storages'] : [CONNECTION]
+    if (due.length > 0) await this.run([...due, ...causes, 'permissions'])
+  }
+
+  /** Runs checks, and reports what is new and what was solved. */
+  async run(checks: readonly CheckName[] = CHECK_NAMES): Promise<void> {
     const {installation, state, timing} = this.autopilot
     // Until all nodes are upgraded, some are older than others, and in maintenance.
     if (state.updating().has(ALL_NODES)) return
@@ -30,15 +61,16 @@ export class Examination {
     const [login, ssh] = [await installation.login(), await installation.ssh()]
     const settings = {timeoutMs: TIMEOUT_MS, login, isCovered: (guest: Guest) => this.isCovered(guest)}
     const doctor = new DoctorService(pve.value, {...settings, ...defined({ssh})})
-    const withSmart = Math.abs(timing.now() - this.smartAt) >= SMART_MS
-    const found = await doctor.examine(CHECK_NAMES.filter((name) => withSmart || name !== 'smart'))
+    const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
+    const selected = CHECK_NAMES.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
+    const found = await doctor.examine(selected)
     // Without a connection, this is the only finding, and the health checks report it.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
     // A single disk without SMART values must not wake all other disks at every run.
     const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
-    const unchecked = new Set([...failed, ...(withSmart ? [] : ['smart'])])
+    const unchecked = new Set([...failed, ...CHECK_NAMES.filter((name) => !selected.includes(name))])
     state.transaction(() => this.report(found, unchecked))
   }
 
@@ -74,11 +106,14 @@ export class Examination {
   }
 }
 
+const needsStorages = (check: string): boolean => check === 'backups' || check === 'disks'
+
 /** True if a check cannot find what it found before, because a node or a storage does not answer. */
 function isHidden(check: string, found: readonly Finding[]): boolean {
-  const needsStorages = check === 'backups' || check === 'disks'
   return found.some((one) =>
-    one.check === CONNECTION ? check !== CONNECTION : needsStorages && /^(?:not available|too slow)/.test(one.message),
+    one.check === CONNECTION
+      ? check !== CONNECTION
+      : needsStorages(check) && /^(?:not available|too slow)/.test(one.message),
   )
 }
 

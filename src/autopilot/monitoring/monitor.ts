@@ -68,7 +68,8 @@ export class Monitor {
 
   /**
    * Checks services, and records the results together with their notifications.
-   * @param repeat repeat failed checks until it is certain whether a service is down; otherwise, later checks decide
+   * @param repeat repeat failed checks until it is certain whether a service is down; otherwise, later checks decide, and
+   * results that change nothing are written in batches (see `HealthRecords.add`)
    * @param maxAgeMs maximum age of cached results for the cluster and the internet connection
    * @param withCluster also check nodes and storages
    */
@@ -106,7 +107,7 @@ export class Monitor {
       open = byName([...checked.values()].filter((one) => isUndecided(one, known)))
     }
 
-    state.transaction(() => this.record(checked, changes))
+    state.transaction(() => this.record(checked, changes, !repeat))
     return [...checked.values()]
   }
 
@@ -120,11 +121,11 @@ export class Monitor {
   }
 
   /** Records results, and reports changes that no other process has recorded since. */
-  private record(checked: ReadonlyMap<string, Health>, changes: readonly HealthChange[]): void {
+  private record(checked: ReadonlyMap<string, Health>, changes: readonly HealthChange[], mayWait: boolean): void {
     const {health: records, state, timing} = this.autopilot
     const recorded = records.last()
     const fresh = [...checked.values()].filter((one) => !isOlder(one.checkedAt, recorded.get(one.name), timing.now()))
-    records.add(fresh, timing.now())
+    records.add(fresh, timing.now(), {mayWait})
     const outbox = this.autopilot.part(Outbox)
     for (const {event, name, since, text} of changes)
       if (fresh.some((one) => one.name === name) && recorded.get(name)?.state !== checked.get(name)?.state)

@@ -130,5 +130,5 @@ export function outermost(paths: readonly string[]): string[] {
 }
 
 export function isWithin(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder === '/' ? '/' : `${folder}/`)
+  return path.startsWith(folder) && (path.length === folder.length || folder === '/' || path[folder.length] === '/')
 }

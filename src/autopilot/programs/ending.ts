@@ -1,33 +1,47 @@
 import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
+import {CHECKS_PER_LIMIT, MIN_BYTES_PER_SECOND} from './stall.js'
 
-const MOST_LOOKS = 5
+const MAX_SEARCHES = 5
 /** How long to wait for a killed program. It may have started processes of other users, which cannot be killed. */
 export const DYING_MS = 1000
-/** Time for a program to end by itself. */
-const TIDYING_MS = 10_000
+/** Time for a program to clean up and exit. */
+const GRACE_MS = 10_000
+/** Longer timers fire at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Ends a program after a long time. It is asked first, because most programs then tidy up. */
-export class LastLimit {
-  isOver = false
+/** Stops a program that has made no progress for a long time. It first gets a signal that lets it clean up. */
+export class ProgramTimeout {
+  hasExpired = false
   #timer: NodeJS.Timeout
 
+  /** @param movedBytes returns how much data the program has moved so far. If that is constant, the time limit is fixed. */
   constructor(
     private readonly child: ChildProcess,
-    mostMs: number,
+    timeoutMs: number,
+    movedBytes: () => number,
   ) {
-    this.#timer = setTimeout(() => this.end(), mostMs)
+    let lastBytes = movedBytes()
+    let idleChecks = 0
+    const check = (): void => {
+      const bytes = movedBytes()
+      if (bytes - lastBytes >= (MIN_BYTES_PER_SECOND * timeoutMs) / 1000) {
+        lastBytes = bytes
+        idleChecks = 0
+      } else if (++idleChecks >= CHECKS_PER_LIMIT) this.expire()
+    }
+    this.#timer = setInterval(check, Math.min(timeoutMs / CHECKS_PER_LIMIT, MAX_TIMER_MS))
     child.once('error', () => this.clear())
   }
 
-  end(signal: NodeJS.Signals = 'SIGTERM'): void {
+  expire(signal: NodeJS.Signals = 'SIGTERM'): void {
     this.clear()
-    this.isOver = true
+    this.hasExpired = true
     this.child.kill(signal)
     this.#timer = setTimeout(() => {
       this.child.kill('SIGKILL')
       this.#timer = setTimeout(abandon, DYING_MS, this.child)
-    }, TIDYING_MS)
+    }, GRACE_MS)
   }
 
   clear(): void {
@@ -51,10 +65,10 @@ export function endGroup({pid}: ChildProcess, mark: string | undefined): void {
   kill(-pid)
   if (mark === undefined) return
   // The search is repeated, because a process may start another one before it is killed.
-  for (let look = 0; look < MOST_LOOKS; look++) {
+  for (let search = 0; search < MAX_SEARCHES; search++) {
     const left = processesWith(mark)
     if (left.length === 0) return
-    for (const one of left) kill(one)
+    for (const remaining of left) kill(remaining)
   }
 }
 

@@ -7,8 +7,9 @@ import {notSimulated, type SimulatedHosts} from '../../domain/shell/simulation.j
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
-import {abandon, DYING_MS, endGroup, LastLimit} from './ending.js'
-import {Standstill} from './standstill.js'
+import {abandon, DYING_MS, endGroup, ProgramTimeout} from './ending.js'
+import {currentTransfer} from './progress.js'
+import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 
 /** A computer that is reached with OpenSSH. */
 export interface RemoteHost {
@@ -39,8 +40,10 @@ export interface Program {
   readonly host?: RemoteHost | undefined
   /** Environment variables for secrets, which other users could read in `args`. Only for programs on this computer. */
   readonly env?: Readonly<Record<string, string>>
-  /** The program is ended if it makes no progress for this time. Only for programs on this computer. */
-  readonly patienceMs?: number
+  /** Working directory. Only for local programs. */
+  readonly cwd?: string
+  /** Stops the program if it waits for a server for this long. Only for local programs. Its output does not count as progress. */
+  readonly stallMs?: number
   /** Matches the line of its error output that says why it has failed, if that may be followed by many others. */
   readonly cause?: RegExp
 }
@@ -70,20 +73,19 @@ export interface Ended {
   readonly refusal?: Failure
 }
 
-/** Default time limit. */
-const MOST_MS = 12 * 3_600_000
-const MOST_STDERR = 4096
+const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
+const MAX_STDERR_LENGTH = 4096
 const SSH_FAILED = 255
 
 /** Maximum size of what the shell of another host prints before a program starts, in bytes. */
-const MOST_GREETING = 2 ** 20
+const MAX_GREETING_BYTES = 2 ** 20
 /** Printed over SSH before the output of a program. */
 const MARK = 'homelab:output'
 
 /** Leaves out what comes before the mark: the shell of another host may greet, and its words would become part of an archive. */
 class AfterMark extends Transform {
   #before: Buffer | undefined = Buffer.alloc(0)
-  #left = MOST_GREETING
+  #left = MAX_GREETING_BYTES
 
   /** @param onFlood called once if the greeting does not end */
   constructor(private readonly onFlood: () => void) {
@@ -115,8 +117,8 @@ export class Programs {
     private readonly environment: Readonly<Record<string, string | undefined>>,
     private readonly signal?: AbortSignal,
     private readonly isLimited = false,
-    /** Programs without a shorter time limit are ended after this time. */
-    private readonly mostMs = MOST_MS,
+    /** The `program_timeout`, for programs that have no time limit from `within`. */
+    private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
     /** Time limit of `within`, for other hosts. */
     private readonly limitMs?: number,
     /** Returns the hosts of the simulator if the cluster is one. No program may use SSH then. */
@@ -125,19 +127,19 @@ export class Programs {
 
   /** Returns an object that leaves other hosts to the simulator whenever `simulation` returns one. */
   withSimulation(simulation: Programs['simulation']): Programs {
-    return new Programs(this.environment, this.signal, this.isLimited, this.mostMs, this.limitMs, simulation)
+    return new Programs(this.environment, this.signal, this.isLimited, this.timeoutMs, this.limitMs, simulation)
   }
 
   /** Returns an object whose programs continue after an interruption. */
   lasting(): Programs {
-    return new Programs(this.environment, undefined, false, this.mostMs, undefined, this.simulation)
+    return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation)
   }
 
   /** Runs a function with a time limit. Programs that still run at its end are killed, with all processes that they have started. */
-  async within<T>(timeoutMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
+  async within<T>(limitMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
     return withTimeLimit(
-      timeoutMs,
-      (end) => work(new Programs(this.environment, end, true, this.mostMs, timeoutMs, this.simulation), end),
+      limitMs,
+      (end) => work(new Programs(this.environment, end, true, this.timeoutMs, limitMs, this.simulation), end),
       this.signal,
     )
   }
@@ -153,16 +155,20 @@ export class Programs {
     await Promise.allSettled(this.#last)
   }
 
-  start(program: Program): Running {
+  /**
+   * Starts a program that streams data. It may run for any time while data moves.
+   * @param hasFixedLimit true if the timeout counts from the start instead
+   */
+  start(program: Program, hasFixedLimit = false): Running {
     const action = this.simulation() && sshAction(program)
-    if (action === undefined) return this.#spawn(program)
+    if (action === undefined) return this.#spawn(program, hasFixedLimit)
     const refusal = notSimulated(action)
     // Callers need streams, which behave like those of an ssh that cannot connect.
-    const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']})
+    const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }
 
-  #spawn({args, cause: pattern, command, env, host, patienceMs}: Program): Running {
+  #spawn({args, cause: pattern, command, cwd, env, host, stallMs}: Program, hasFixedLimit: boolean): Running {
     const {isLimited, limitMs, signal} = this
     const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
     // Not for SSH: it may have started a master connection, which other programs share.
@@ -170,10 +176,13 @@ export class Programs {
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
       stdio: ['pipe', 'pipe', 'pipe'],
+      cwd,
       detached: isLimited,
       ...(!isLimited && signal !== undefined && {signal}),
     })
     const {stdout} = child
+    countOutput(stdout)
+    countOutput(child.stderr)
     let problem = ''
     const onFlood = (): void => {
       problem = `the shell of ${host?.destination} printed more than 1 MiB before ${command} started`
@@ -191,16 +200,21 @@ export class Programs {
     let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
-      stderr = (stderr + text).slice(-MOST_STDERR)
+      stderr = (stderr + text).slice(-MAX_STDERR_LENGTH)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    const limit = isLimited ? undefined : new LastLimit(child, this.mostMs)
-    const standstill =
-      patienceMs === undefined
+    // The meters of the transfer work on every system. The other counters also work outside of a transfer.
+    const transfer = currentTransfer()
+    const ownBytes = (): number =>
+      stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
+    const movedBytes = (): number => (hasFixedLimit ? 0 : ownBytes() + (transfer?.movedBytes ?? 0))
+    const limit = isLimited ? undefined : new ProgramTimeout(child, this.timeoutMs, movedBytes)
+    const stall =
+      stallMs === undefined
         ? undefined
         : // restic removes its locks only after this signal.
-          new Standstill(child, patienceMs, () => (limit === undefined ? child.kill('SIGKILL') : limit.end('SIGINT')))
+          new StallWatch(child, stallMs, () => (limit === undefined ? child.kill('SIGKILL') : limit.expire('SIGINT')))
     const ended = new Promise<Ended>((resolve) => {
       child.on('error', (error: NodeJS.ErrnoException) =>
         resolve({stderr: error.message, notFound: error.code === 'ENOENT'}),
@@ -208,9 +222,11 @@ export class Programs {
       child.on('close', (code) => {
         const end = (): void =>
           resolve({
-            ...{stderr: problem || stderr.trimEnd(), notFound: false, ...(cause !== undefined && {cause})},
-            ...(standstill?.isOver === true && {isStuck: true}),
-            ...(limit?.isOver === true || (code === null && signal !== undefined && isLate(signal))
+            stderr: problem || stderr.trimEnd(),
+            notFound: false,
+            ...(cause !== undefined && {cause}),
+            ...(stall?.isStalled === true && {isStuck: true}),
+            ...(limit?.hasExpired === true || (code === null && signal !== undefined && isLate(signal))
               ? {isLate: true}
               : code !== null && {code}),
           })
@@ -257,7 +273,7 @@ export class Programs {
       })
     }
 
-    const {ended, process: child, stop} = this.start(program)
+    const {ended, process: child, stop} = this.start(program, true)
     const parts: Buffer[] = []
     let left = mostBytes
     child.stdout.on('data', (part: Buffer) => {
@@ -330,7 +346,8 @@ export function failureOfProgram(
     )
   }
 
-  if (told !== undefined) return failure('task-failed', `${command}${where} failed: ${told.slice(0, MOST_STDERR)}`)
+  if (told !== undefined)
+    return failure('task-failed', `${command}${where} failed: ${told.slice(0, MAX_STDERR_LENGTH)}`)
   if (isStuck === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(

@@ -3,7 +3,7 @@ import {createHash} from 'node:crypto'
 export type Chunks = AsyncIterable<Uint8Array>
 
 /** Reads a stream to its end, and discards the data. */
-export async function drain(chunks: Chunks): Promise<void> {
+export async function drain(chunks: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of chunks);
 }
 
@@ -12,4 +12,18 @@ export async function sha256Of(chunks: Chunks): Promise<string> {
   const hash = createHash('sha256')
   for await (const chunk of chunks) hash.update(chunk)
   return hash.digest('hex')
+}
+
+/** Splits a stream at a separator, with one character per byte (latin1). Throws if the last record is incomplete or endless. */
+export async function* splitRecords(chunks: Chunks, separator: string): AsyncGenerator<string, undefined> {
+  let rest = ''
+  for await (const chunk of chunks) {
+    const records = Buffer.from(chunk).toString('latin1').split(separator)
+    records[0] = rest + records[0]!
+    rest = records.pop()!
+    if (rest.length > 2 ** 27) throw new Error('a record is too long')
+    yield* records
+  }
+
+  if (rest !== '') throw new Error('the last record is incomplete')
 }

@@ -1,11 +1,13 @@
 import {createHash} from 'node:crypto'
-import {once} from 'node:events'
-import {extract} from 'tar-stream'
 import type {Program} from './program.js'
 import {drain, type Chunks} from './streams.js'
+import {padded, TarSplitter, type TarHeader} from './tar-format.js'
 
 /** Options that preserve all attributes of files. They need GNU tar. */
-const ATTRIBUTES = ['--acls', '--xattrs', '--xattrs-include=*', '--numeric-owner']
+export const ATTRIBUTES = ['--acls', '--xattrs', '--xattrs-include=*', '--numeric-owner']
+
+/** By default, pax headers contain access times, and older versions of tar add their process ID and the current time. */
+const REPRODUCIBLE = '--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,delete=atime,delete=ctime'
 
 /** Accepted exit codes. 1 means that a file changed while it was read. */
 export const TAR_ACCEPTED = [0, 1]
@@ -34,7 +36,7 @@ export function packingProgram(selection: Selection, excludedPaths: readonly str
   return {
     command: 'tar',
     host,
-    args: [...options, '--warning=no-file-ignored', ...unfiltered, ...filters, '--', ...filtered],
+    args: [...options, REPRODUCIBLE, '--warning=no-file-ignored', ...unfiltered, ...filters, '--', ...filtered],
   }
 }
 
@@ -52,7 +54,8 @@ export function isListed(file: string, output: string): boolean {
   return ['', '/'].some((slash) => `\n${output}`.includes(`\n${relative(file)}${slash}\n`))
 }
 
-function exclusions({exclude, paths}: Selection, excludedPaths: readonly string[]): string[] {
+/** Returns the options with which tar skips the excluded files. */
+export function exclusions({exclude, paths}: Selection, excludedPaths: readonly string[]): string[] {
   const patterns = patternsBelow(paths, exclude)
   const absolute = [...excludedPaths.map((path) => exactly(path)), ...patterns.filter((text) => text.startsWith('/'))]
   const names = patterns.filter((text) => !text.startsWith('/'))
@@ -116,8 +119,13 @@ function excluding(pattern: string): string[] {
 }
 
 /** Makes a path relative to `/`. The leading `./` ensures that it does not look like an option. */
-function relative(path: string): string {
+export function relative(path: string): string {
   return `.${path === '/' ? '/' : path}`
+}
+
+/** Converts a name in an archive to the form of `ArchivedFile.path`. */
+export function absoluteName(name: string): string {
+  return name.replace(/^(?:\.?\/|\.$)?/, '/').replace(/(?<=[^/])\/+$/, '')
 }
 
 /** A file in an archive. */
@@ -129,86 +137,99 @@ export interface ArchivedFile {
   readonly path: string
   /** `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
   readonly type: string
-  readonly sizeBytes?: number
+  readonly sizeBytes?: number | undefined
   /** Modification time in whole seconds since 1970. */
-  readonly modifiedAt?: number
+  readonly modifiedAt?: number | undefined
   /** Checksum of the contents. Holes count as zeros. */
-  readonly sha256?: string
+  readonly sha256?: string | undefined
   readonly link?: string
 }
 
 /** Lists the files of a tar archive while it is streamed. */
 export class TarListing {
-  readonly #tar = extract()
-  readonly #done: Promise<void>
-  #failed = false
+  readonly #splitter = new TarSplitter()
+  #entry: EntryReader | undefined
+  #error: Error | undefined
   #isRead = false
-  readonly #end = new ArchiveEnd()
   files = 0
   bytes = 0
 
   /** @param onData called with the contents of each file before the file is listed. Holes are passed as zeros. */
-  constructor(onFile: (file: ArchivedFile) => Promise<void> | void, onData: (data: Uint8Array) => void = () => {}) {
-    this.#done = this.#read(onFile, onData).catch((error: unknown) => {
-      this.#failed = true
-      throw error
-    })
-    // The error is reported by `end`.
-    this.#done.catch(() => {})
-  }
+  constructor(
+    private readonly onFile: (file: ArchivedFile) => Promise<void> | void,
+    private readonly onData: (data: Uint8Array) => void = () => {},
+  ) {}
 
-  /** Passes the data on unchanged, and reads the file list from them. */
-  async *through(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const piece of pieces) {
-      this.#end.update(piece)
-      if (!this.#failed && !this.#tar.write(piece)) await Promise.race([once(this.#tar, 'drain'), this.#done])
-      yield piece
+  /** Passes the data on unchanged, and reads the file list from them. Errors in the archive are reported by `end`. */
+  async *through(chunks: Chunks): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      if (this.#error === undefined) await this.#read(chunk).catch((error: Error) => (this.#error = error))
+      yield chunk
     }
 
     this.#isRead = true
-    this.#tar.end(null)
   }
 
-  /** Waits until all files are listed. Throws if the archive was incomplete. */
-  async end(): Promise<void> {
+  /** Call this after the data was read. Rejects if the archive was invalid or incomplete, or if a callback threw. */
+  end(): Promise<void> {
     // The consumer may have stopped early, even before the first byte.
-    if (!this.#isRead) this.#tar.destroy(new Error('its end is missing'))
-    await this.#done
-    if (!this.#end.isComplete) throw new Error('its end is missing')
+    if (this.#error === undefined && this.#isRead && this.#splitter.isComplete) return Promise.resolve()
+    return Promise.reject(this.#error ?? new Error(this.#splitter.defect ?? 'its end is missing'))
   }
 
-  async #read(onFile: (file: ArchivedFile) => Promise<void> | void, onData: (data: Uint8Array) => void): Promise<void> {
-    for await (const entry of this.#tar) {
-      const {linkname, mtime, name, size, type} = entry.header
-      const pax = (entry.header.pax ?? {}) as Readonly<Record<string, string>>
-      const sparse = pax['GNU.sparse.major'] === '1'
-      const path = pax['GNU.sparse.name'] ?? name
-      const isFile = type === 'file' || type === 'contiguous-file'
-      const hash = createHash('sha256')
-      const take = (data: Uint8Array): void => {
-        hash.update(data)
-        onData(data)
-      }
-      const holes = sparse ? new SparseContents(take, Number(pax['GNU.sparse.realsize'])) : undefined
-      for await (const piece of entry) {
-        if (holes !== undefined) holes.update(piece as Uint8Array)
-        else if (isFile) take(piece as Uint8Array)
-      }
-
-      holes?.end()
-      const sizeBytes = sparse ? Number(pax['GNU.sparse.realsize']) : size
-      // The header field cannot hold times before 1970 or after 2242.
-      const modifiedAt = Math.floor(Number(pax['mtime'] ?? mtime.getTime() / 1000))
+  async #read(chunk: Uint8Array): Promise<void> {
+    for (const piece of this.#splitter.split(chunk)) {
+      if (piece.kind === 'header') this.#entry = new EntryReader(piece.header, this.onData)
+      else if (piece.kind === 'contents') this.#entry?.update(piece.bytes)
+      if (this.#entry?.missingBytes !== 0) continue
+      const file = this.#entry.end()
+      this.#entry = undefined
       this.files++
-      this.bytes += isFile ? sizeBytes : 0
-      await onFile({
-        path: path.replace(/^(?:\.?\/|\.$)?/, '/').replace(/(?<=[^/])\/+$/, ''),
-        type,
-        ...(Number.isFinite(modifiedAt) && {modifiedAt}),
-        ...(isFile && {sizeBytes, sha256: hash.digest('hex')}),
-        ...(linkname && {link: linkname}),
-      })
+      this.bytes += file.sizeBytes ?? 0
+      const listed = this.onFile(file)
+      if (listed !== undefined) await listed
     }
+  }
+}
+
+/** Computes the checksum of one entry. */
+class EntryReader {
+  readonly #hash = createHash('sha256')
+  readonly #isFile: boolean
+  readonly #holes: SparseContents | undefined
+  missingBytes: number
+
+  constructor(
+    private readonly header: TarHeader,
+    private readonly onData: (data: Uint8Array) => void,
+  ) {
+    const {sparseBytes, storedBytes, type} = header
+    this.missingBytes = storedBytes
+    this.#isFile = type === 'file' || type === 'contiguous-file'
+    this.#holes = sparseBytes === undefined ? undefined : new SparseContents((data) => this.#take(data), sparseBytes)
+  }
+
+  update(data: Uint8Array): void {
+    this.missingBytes -= data.length
+    if (this.#holes !== undefined) this.#holes.update(data)
+    else if (this.#isFile) this.#take(data)
+  }
+
+  end(): ArchivedFile {
+    const {link, modifiedAt, name, sparseBytes, storedBytes, type} = this.header
+    this.#holes?.end()
+    return {
+      path: absoluteName(name),
+      type,
+      ...(Number.isFinite(modifiedAt) && {modifiedAt: Math.floor(modifiedAt)}),
+      ...(this.#isFile && {sizeBytes: sparseBytes ?? storedBytes, sha256: this.#hash.digest('hex')}),
+      ...(link !== '' && {link}),
+    }
+  }
+
+  #take(data: Uint8Array): void {
+    this.#hash.update(data)
+    this.onData(data)
   }
 }
 
@@ -222,7 +243,6 @@ export async function listTar(chunks: Chunks, onFile: (file: ArchivedFile) => vo
 /** An archive ends with two empty blocks. */
 const END_BYTES = 1024
 const ZEROS = new Uint8Array(65_536)
-const BLOCK = 512
 
 /** Checks the end of a streamed archive. Nothing else reveals an archive that was cut off between two files. */
 export class ArchiveEnd {
@@ -259,7 +279,7 @@ class SparseContents {
     const count = Number(lines[0])
     if (lines.length <= 1 + 2 * count) return
     const length = lines.slice(0, 1 + 2 * count).join('\n').length + 1
-    const end = Math.ceil(length / BLOCK) * BLOCK
+    const end = padded(length)
     if (this.#map.length < end) return
     this.#pieces = Array.from({length: count}, (_, index) => ({
       offset: Number(lines[1 + 2 * index]),

@@ -9,22 +9,28 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import {repositoryLogin, type Login} from '../destinations/restic/login.js'
 import {repositoryAddress} from '../settings/location.js'
-import {isInCluster, targetsOf, type Target} from '../settings/target.js'
+import {destinationsOf, isInCluster, targetsOf, type Target} from '../settings/target.js'
 
 /** The state key of the digest of the printed passwords. */
 const PRINTED = 'recovery kit'
 const MAX_BYTES = 16_384
 
-/** Returns the login of each restic repository that a service uses, by destination name. Fails if a password cannot be read. */
+/**
+ * Returns the login of each restic repository, by destination name. That includes repositories without services, because a kit is
+ * often printed right after the setup. Fails if the password of a repository that a service uses cannot be read.
+ */
 export function repositoryLogins(autopilot: Autopilot): Async<ReadonlyMap<string, Login>> {
   return safeTry(async function* () {
     const {settings} = autopilot
     const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+    const used = new Set(targets.filter((target) => usesRepository(target)).map(({destination}) => destination.name))
     const logins = new Map<string, Login>()
-    for (const target of targets.filter((candidate) => usesRepository(candidate))) {
-      const {backup, name} = target.destination
-      if (logins.has(name)) continue
-      const login = yield* repositoryLogin(autopilot, target.destination)
+    for (const destination of destinationsOf(settings)) {
+      const {backup, name} = destination
+      if (repositoryAddress(backup) === undefined) continue
+      const found = await repositoryLogin(autopilot, destination)
+      if (found.isErr() && !used.has(name)) continue
+      const login = yield* found
       const rclone = backup.repository?.startsWith('rclone:') ? await rcloneFile(autopilot) : {}
       logins.set(name, {...rclone, ...login})
     }

@@ -10,12 +10,15 @@ import {isSeen, newestIntact} from '../jobs/backups.js'
 import {HERE, HOME, hostLocation, type Location} from '../settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../settings/settings.js'
 import {isInCluster, targetsOf, type Target} from '../settings/target.js'
-import {NO_CLUSTER, readClusterMap} from './cluster-map.js'
+import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
 import {Locations} from './locations.js'
 import {needsKit, unprintedKeys} from './passwords.js'
 
 /** Finds out what would be left if a machine, a storage, a destination or everything at home were lost. */
 export class Survival {
+  /** Reading it costs a request for each guest. */
+  #cluster: Promise<ClusterMap> | undefined
+
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
@@ -66,7 +69,8 @@ export class Survival {
   }
 
   async #locations(): Promise<Locations> {
-    return new Locations(this.autopilot, await readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER))
+    this.#cluster ??= readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER)
+    return new Locations(this.autopilot, await this.#cluster)
   }
 
   /** Returns where the first backup of a service will be, unless copies will protect it. */

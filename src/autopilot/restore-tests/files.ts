@@ -1,6 +1,7 @@
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {setImmediate} from 'node:timers/promises'
 import {ok, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
@@ -9,6 +10,7 @@ import type {Async} from '../catalog/payload.js'
 import type {FileEntry} from '../catalog/records.js'
 import type {RestoreContext} from '../catalog/restorer.js'
 import {readFileList} from '../jobs/backups.js'
+import {Transfers} from '../runs/transfers.js'
 import {removeFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
 import {tryFiles} from '../sources/unpack.js'
 import {freeBytes, isPrivate} from '../state/backup-folder.js'
@@ -20,6 +22,11 @@ const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress
 
 /** Entry types that every destination restores. Sockets, for example, are listed but skipped. */
 const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file', 'link', 'symlink'])
+
+/** Up to this size, a file is read at once, because a stream would cost far more than the read. */
+const SMALL_FILE_BYTES = 2 ** 16
+/** Small files are compared synchronously, so the daemon gets a turn after this many. */
+const FILES_PER_TURN = 200
 
 /** Restores a backup to a temporary folder, compares the files, and starts a Compose project from them. Returns what passed. */
 export function testInFolder(trial: Trial): Async<readonly string[]> {
@@ -49,7 +56,9 @@ function restoreAndCheck(trial: Trial, folder: string): Async<readonly string[]>
   const {autopilot, healthChecks, service, signal, stopwatch, warn} = trial
   const {programs, timing: clock} = autopilot
   return safeTry(async function* () {
-    const files = counted(yield* stopwatch.measure('restore', () => restoreAndCompare(trial, folder)), 'file')
+    const label = {name: service.name, action: 'restoring', expectedBytes: trial.backup.sizeBytes}
+    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, folder))
+    const files = counted(yield* stopwatch.measure('restore', restore), 'file')
     const {compose} = service
     if (compose === undefined) return ok([files])
     const checks = service.restoreTest?.checks ?? healthChecks
@@ -85,19 +94,24 @@ function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: st
  * number of regular files. Fails with `check-failed` at the first difference.
  */
 function compareFiles(entries: readonly FileEntry[], folder: string): Async<number> {
-  const comparable = entries
-    // A name that is not valid UTF-8 is listed with replacement characters, so it cannot be looked up.
-    .filter(({path: name, type}) => COMPARED_TYPES.has(type) && !name.includes('\uFFFD'))
   // If paths overlap, an archive contains a file twice, and the later entry replaces the earlier one.
-  const latest = new Map(comparable.map((entry) => [`${entry.type} ${entry.path}`, entry]))
+  const latest = new Map([...COMPARED_TYPES].map((type) => [type, new Map<string, FileEntry>()]))
+  for (const entry of entries) {
+    // A name that is not valid UTF-8 is listed with replacement characters, so it cannot be looked up.
+    if (!entry.path.includes('\uFFFD')) latest.get(entry.type)?.set(entry.path, entry)
+  }
+
   return safeTry(async function* () {
     if (entries.length === 0) return fail('check-failed', 'no file was restored')
-    for (const entry of latest.values()) {
+    let count = 0
+    for (const entry of entries) {
+      if (latest.get(entry.type)?.get(entry.path) !== entry) continue
+      if (++count % FILES_PER_TURN === 0) await setImmediate()
       const difference = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
       if (difference !== undefined) return fail('check-failed', `${entry.path} is ${difference} in what was restored`)
     }
 
-    return ok([...latest.values()].filter(({type}) => type === 'file').length)
+    return ok(latest.get('file')?.size ?? 0)
   })
 }
 
@@ -110,6 +124,7 @@ async function differenceOf(entry: FileEntry, folder: string): Promise<'differen
   if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
   if (entry.sha256 === undefined) return undefined
   const hash = createHash('sha256')
-  for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)
+  if (stats.size <= SMALL_FILE_BYTES) hash.update(fs.readFileSync(file))
+  else for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)
   return hash.digest('hex') === entry.sha256 ? undefined : 'different'
 }

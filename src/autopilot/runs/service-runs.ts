@@ -133,6 +133,23 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     return {run, results}
   }
 
+  /**
+   * Updates and records the results of steps that have succeeded.
+   * @param update returns undefined to keep a result
+   */
+  protected amend(
+    run: string,
+    results: readonly TargetResult<T>[],
+    update: (value: T, name: string) => T | undefined,
+  ): TargetResult<T>[] {
+    return results.map((result) => {
+      const value = result.ok ? update(result.value, result.target) : undefined
+      if (value === undefined) return result
+      this.autopilot.state.setProgress(run, result.target, value)
+      return {target: result.target, ok: true, value}
+    })
+  }
+
   /** Reports what was missed because something is away, with one message for each cause. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     const next = isScheduled
@@ -178,7 +195,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     if (started.isErr()) {
       const {details, kind, message} = started.error
       const isMissed = this.canRepeat && options.isScheduled === true
-      const isNew = state.steps(run).some((step) => step.service === name && step.state === 'planned')
+      const isNew = state.step(run, name)?.state === 'planned'
       // What has begun stays open. If another process is continuing the same run, that process records the result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
@@ -215,7 +232,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       } else {
         const {details, hint, kind, message} = result.error
         // The progress is kept, so that an interrupted step can be continued.
-        const progress = state.steps(run).find((one) => one.service === name)?.result
+        const progress = state.step(run, name)?.result
         // A step that has begun is not repeated from its start.
         const isMissed = this.canRepeat && isAway(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)

@@ -107,6 +107,9 @@ export interface MonitoringSettings {
   readonly maintenance: readonly MaintenanceWindow[]
 }
 
+/** How much old data is read again per month: a share of the stored data (1 for all of it), or a number of bytes. */
+export type ReadBack = {readonly share: number} | {readonly bytes: number}
+
 export interface BackupSettings {
   /** Cron line or calendar event of Proxmox VE. */
   readonly schedule: string
@@ -126,6 +129,8 @@ export interface BackupSettings {
   readonly retention: Retention
   /** Age of the newest backup at which it becomes a problem, in ms. Default: two intervals of the schedule. */
   readonly maxAgeMs?: number
+  /** Default: all data every 28 days. */
+  readonly readBack?: ReadBack
   readonly compression: Compression
   readonly compressionLevel?: number
   /** Used for archives on a machine that lacks the program for `compression`. Absent if the user chose the algorithm. */

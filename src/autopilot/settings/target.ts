@@ -15,9 +15,18 @@ export interface Target {
 
 type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
 
+function primaryDestination({backup}: Pick<Destinations, 'backup'>): DestinationSettings {
+  return {name: PRIMARY, isPrimary: true, prune: true, backup}
+}
+
+/** Returns all destinations, the primary one first. */
+export function destinationsOf(settings: Destinations): DestinationSettings[] {
+  return [primaryDestination(settings), ...settings.copies]
+}
+
 /** Returns the target that receives new backups of a service. */
-export function primaryTarget({backup}: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
-  return {name: service.name, service, destination: {name: PRIMARY, isPrimary: true, prune: true, backup}}
+export function primaryTarget(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
+  return {name: service.name, service, destination: primaryDestination(settings)}
 }
 
 /** Returns the primary targets of all services that have backups, including deleted guests. */

@@ -82,6 +82,11 @@ export function filesBesideBackups(
     .filter((file) => !isBackupData(file))
 }
 
+/** True if a backup folder has archives of any service. */
+export function hasArchives(root: string): boolean {
+  return entriesOf(root).some((service) => entriesOf(path.join(root, service)).some((name) => MANIFEST.test(name)))
+}
+
 function isRepository(folder: string): boolean {
   return entriesOf(folder).includes('snapshots')
 }

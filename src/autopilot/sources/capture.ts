@@ -6,6 +6,7 @@ import type {CaptureContext, Captured, Capturer} from '../catalog/source.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {dumpComponents, hookOutputs} from './dumps.js'
+import {fileSet, missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
 import type {ServiceFiles} from './kind.js'
 import {leftOutComponents} from './left-out.js'
@@ -77,15 +78,26 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   /** Passes the files to `use` in every form that is available. */
   function offer<T>({exclude, excludedPaths, paths}: Selection, packing: Packing, use: Use<T>): Async<T> {
     const stream = tarStream(packing.program, programs)
-    if (!allowsDirectRead(service, files) || packing.databases.length > 0) return use({stream})
+    const isDirect = allowsDirectRead(service, files) && packing.databases.length === 0
+    if (!isDirect && files.hasDiskImages === true) return use({stream})
+    const single = isDirect ? {tree: {paths, exclude, excludedPaths}} : {fileSet: fileSet(packing.selection, programs)}
     return safeTry(async function* () {
-      const used = await use({stream, tree: {paths, exclude, excludedPaths}})
-      // restic 0.14 succeeds even if one of several paths is missing.
+      const used = await use({stream, ...single})
+      // A path that disappears while single files are read causes only a warning, or with restic 0.14 nothing at all.
       const checked = await checkPaths(service, paths, programs)
       if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
       return used
     })
   }
 
-  return {check: () => new ResultAsync(files.paths(service, programs)).map(() => undefined), capture}
+  async function limitation(): Promise<string | undefined> {
+    const isListed = !allowsDirectRead(service, files) && files.hasDiskImages !== true
+    return isListed ? missingTools(service.host, programs) : undefined
+  }
+
+  return {
+    check: () => new ResultAsync(files.paths(service, programs)).map(() => undefined),
+    whyNoFileSet: limitation,
+    capture,
+  }
 }

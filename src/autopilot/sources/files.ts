@@ -4,8 +4,14 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {fileCapturer} from './capture.js'
 import type {ServiceFiles} from './kind.js'
 import {fileRestorer} from './restore-files.js'
+import {surveyFiles} from './survey.js'
 
 /** Returns the source of a service that is backed up and restored as files. */
 export function fileSource(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Source {
-  return {...fileCapturer(service, files, autopilot), ...fileRestorer(service, files, autopilot)}
+  const canSurvey = files.freeze === undefined && files.write === undefined
+  return {
+    ...fileCapturer(service, files, autopilot),
+    ...fileRestorer(service, files, autopilot),
+    ...(canSurvey && {survey: () => surveyFiles(service, files, autopilot)}),
+  }
 }

@@ -16,6 +16,8 @@ export interface ServiceFiles {
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** True if a destination may read the discovered `paths` without tar. That is always allowed for `backup_paths`. */
   readonly allowsDirectRead?: boolean
+  /** True if the files are disk images. They are large and change daily, so a stream is cheaper than reading them one by one. */
+  readonly hasDiskImages?: boolean
   /** Path of an SQLite database that is always in use. If it is one of the `paths`, it is copied with sqlite3. */
   readonly database?: string
   /** Returns the hint for a backup that contains files outside of `restorable`. */

@@ -3,6 +3,7 @@ import {withCleanup, type Async} from '../catalog/payload.js'
 import type {Program, Programs} from '../programs/program.js'
 import {packingProgram} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import type {FileSetSelection} from './file-set/file-set.js'
 import type {ServiceFiles} from './kind.js'
 import type {Selection} from './selection.js'
 import {copyDatabases, packingWithCopies, type DatabaseSearch} from './sqlite-copies.js'
@@ -11,6 +12,8 @@ import {temporaryFolder} from './temporary.js'
 export interface Packing {
   /** Writes the files to stdout as a tar archive. */
   readonly program: Program
+  /** The same files, for a destination that reads them one by one. */
+  readonly selection: FileSetSelection
   /** The SQLite databases that the archive contains as consistent copies. */
   readonly databases: readonly string[]
 }
@@ -30,11 +33,14 @@ export function withPacking<T>(
   const {host, name} = service
   const {exclude, excludedPaths, paths} = selection
   const search = databaseSearch(service, files, paths)
-  if (search === undefined) return use({program: packingProgram({exclude, host, paths}, excludedPaths), databases: []})
+  if (search === undefined) {
+    const plain = {exclude, excludedPaths, host, paths}
+    return use({program: packingProgram(plain, excludedPaths), selection: plain, databases: []})
+  }
 
   const folder = temporaryFolder(run, name)
   const used = copyDatabases(service, search, folder, programs).andThen((databases) =>
-    use({program: packingWithCopies({...service, paths}, excludedPaths, databases, folder), databases}),
+    use({...packingWithCopies({...service, paths}, excludedPaths, databases, folder), databases}),
   )
   return withCleanup(used, () => programs.run({command: 'rm', args: ['-rf', folder], host}))
 }

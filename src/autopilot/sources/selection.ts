@@ -1,11 +1,13 @@
 import {ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
 import type {Async, FileTree} from '../catalog/payload.js'
+import {isWithin} from '../programs/compose-project.js'
 import {exactly} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
 import type {ServiceFiles} from './kind.js'
 import {query, tagged} from './paths.js'
+import {mirrorFolder} from './temporary.js'
 
 /**
  * Walks the files once. Prints the targets of symbolic links, and the signing keys with the tag `key`. Comparing inodes finds the
@@ -49,10 +51,14 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     const keys = tagged(records, 'key')
     // The first backup of another service may create the key after the scan.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
+    // The placeholders in a mirror look like files full of zeros. Another host may be this machine under another name.
+    const mirrors = mirrorFolder(installation.cacheFolder)
+    const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
+    const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))
     return ok({
       paths,
       exclude,
-      excludedPaths: [...new Set([...excluded, ...keys, ...keyNames])],
+      excludedPaths: [...new Set([...excluded, ...keys, ...keyNames, ...cached])],
       backupFolders: folders,
       keys,
       linkTargets: records.filter((record) => record.startsWith('/')),

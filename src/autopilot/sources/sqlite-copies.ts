@@ -4,6 +4,7 @@ import type {Async} from '../catalog/payload.js'
 import type {Program, Programs} from '../programs/program.js'
 import {packingProgram} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import type {FileSetSelection} from './file-set/file-set.js'
 import {query} from './paths.js'
 
 /**
@@ -47,22 +48,29 @@ export function copyDatabases(
   })
 }
 
-/** Returns a tar program that packs the copies in `folder` under the names of the original databases. */
+/** Returns a selection in which the copies in `folder` replace the original databases, and the tar program that packs it. */
 export function packingWithCopies(
   {exclude, host, paths}: Pick<ServiceSettings, 'exclude' | 'host' | 'paths'>,
   excludedPaths: readonly string[],
   databases: readonly string[],
   folder: string,
-): Program {
+): {readonly program: Program; readonly selection: FileSetSelection} {
   const copies = databases.map((_, index) => `${folder}/${index + 1}`)
-  const originals = [...withJournals(databases), ...databases.map((database) => `${database}-shm`)]
-  const selection = {exclude, host, paths: paths.filter((path) => !originals.includes(path))}
-  const packing = packingProgram({...selection, always: withJournals(copies)}, [...excludedPaths, ...originals])
+  const replaced = withJournals(databases)
+  const originals = [...replaced, ...databases.map((database) => `${database}-shm`)]
+  const selection = {
+    exclude,
+    host,
+    paths: paths.filter((path) => !originals.includes(path)),
+    excludedPaths: [...excludedPaths, ...originals],
+    extraFiles: new Map(withJournals(copies).map((copy, index) => [copy, replaced[index]!])),
+  }
+  const packing = packingProgram({...selection, always: withJournals(copies)}, selection.excludedPaths)
   const renames = databases.map((database, index) => {
     const escaped = database.replaceAll(/[\\&,]/g, String.raw`\$&`)
     return `--transform=s,^\\.${copies[index]}\\(-[a-z]*\\)*$,.${escaped}\\1,`
   })
-  return {...packing, args: [...renames, ...packing.args]}
+  return {program: {...packing, args: [...renames, ...packing.args]}, selection}
 }
 
 function withJournals(databases: readonly string[]): string[] {

@@ -8,6 +8,7 @@ import type {Programs} from '../programs/program.js'
 import {isListed, listingProgram, packingProgram} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import {fileSet} from './file-set/file-set.js'
 import type {ServiceFiles} from './kind.js'
 import {wasUsed} from './roots.js'
 import {tarStream} from './tar-stream.js'
@@ -32,7 +33,10 @@ export function captureStaged<T>(
       const selection = {exclude: service.exclude, paths: ['/']}
       const components = yield* withoutExcluded(entries, selection, folder, programs)
       const program = packingProgram(selection, [], folder)
-      const value = yield* use({stream: tarStream(program, programs)})
+      const value = yield* use({
+        stream: tarStream(program, programs),
+        fileSet: fileSet({...selection, root: folder}, programs),
+      })
       return ok({value, components, warnings})
     })
   }

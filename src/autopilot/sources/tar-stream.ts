@@ -1,24 +1,39 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {sinkFailure, type Sink, type Stream} from '../catalog/payload.js'
-import {failureOfProgram, type Program, type Programs} from '../programs/program.js'
+import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
+import type {Chunks} from '../programs/streams.js'
+import {withoutProcessIds} from '../programs/tar-format.js'
+import {metered} from '../programs/progress.js'
 import {ArchiveEnd, TAR_ACCEPTED} from '../programs/tar.js'
 
-/** Returns the output of a tar program as a stream. Each read starts the program again. */
+/** GNU tar before 1.28 rejects this option. It then gets the files in the order of their directory, which rarely changes. */
+const SORTED = '--sort=name'
+
+/** Returns the output of a tar program as a stream. Each read starts the program again. Unchanged files give the same bytes. */
 export function tarStream(program: Program, programs: Programs): Stream {
   return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink))}
 }
 
 async function readTar(program: Program, programs: Programs, sink: Sink): Promise<Result<string[], Failure>> {
-  const tar = programs.start(program)
-  tar.process.stdin.end()
+  let tar = start({...program, args: [SORTED, ...program.args]}, programs)
+  async function* output(): Chunks {
+    let isSilent = true
+    for await (const chunk of tar.process.stdout as Chunks) {
+      isSilent = false
+      yield chunk
+    }
+
+    if (!isSilent || !(await tar.ended).stderr.includes(SORTED)) return
+    tar = start(program, programs)
+    yield* tar.process.stdout as Chunks
+  }
+
   const end = new ArchiveEnd()
-  // Node discards the unread output of a program that exits, unless there is a listener. The sink may start reading late.
-  tar.process.stdout.on('readable', () => {})
   let isConsumed = false
   let hasEntries = false
-  async function* bytes(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of tar.process.stdout as AsyncIterable<Uint8Array>) {
+  async function* bytes(): Chunks {
+    for await (const chunk of withoutProcessIds(output())) {
       end.update(chunk)
       hasEntries ||= chunk.some((byte) => byte !== 0)
       yield chunk
@@ -27,7 +42,7 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
     isConsumed = true
   }
 
-  const stored = await ResultAsync.fromThrowable(sink, sinkFailure)(bytes())
+  const stored = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(bytes()))
   if (!isConsumed) {
     tar.stop()
     tar.process.stdout.destroy()
@@ -45,4 +60,12 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')
   if (stored.isErr()) return err(stored.error)
   return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])
+}
+
+function start(program: Program, programs: Programs): Running {
+  const running = programs.start(program)
+  running.process.stdin.end()
+  // Node discards the unread output of a program that exits, unless there is a listener. The sink may start reading late.
+  running.process.stdout.on('readable', () => {})
+  return running
 }

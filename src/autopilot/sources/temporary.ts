@@ -17,6 +17,11 @@ export function temporaryFolder(run: string, service: string): string {
   return `${TEMPORARY}/homelab-${run}-${service}`
 }
 
+/** Returns the folder in which destinations keep local stand-ins for the files of services. It is never backed up. */
+export function mirrorFolder(cacheFolder: string | undefined): string | undefined {
+  return cacheFolder === undefined ? undefined : path.join(cacheFolder, 'mirrors')
+}
+
 /** Creates the temporary folder of a service, empty and private. Fails with `no-capacity` or `task-failed`. */
 export function emptyFolder(run: string, service: string, programs: Programs): Async<string> {
   const folder = temporaryFolder(run, service)

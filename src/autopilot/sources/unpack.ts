@@ -1,6 +1,7 @@
 import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
+import {collector, type FileQuery} from '../catalog/destination.js'
 import type {Async, Payload, ReadFailure, Sink, Stream} from '../catalog/payload.js'
 import type {FileEntry} from '../catalog/records.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
@@ -15,9 +16,14 @@ export function tarOf({stream}: Payload, id: string): Result<Stream, Failure> {
 }
 
 /** Returns the files in the tar archive that `read` passes to its sink. */
-export function filesInTar(read: (sink: Sink) => Async<unknown>): Async<readonly FileEntry[]> {
-  const files: FileEntry[] = []
-  return read((bytes) => listTar(bytes, (file) => void files.push(file))).map(() => files)
+export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQuery): Async<readonly FileEntry[]> {
+  const {add, files} = collector(query)
+  function onFile(file: FileEntry): void {
+    query?.onScanned?.(file)
+    add(file)
+  }
+
+  return read((bytes) => listTar(bytes, onFile)).map(() => files)
 }
 
 /** Returns the failure for a backup that would write to a file outside of the folders of its service. */

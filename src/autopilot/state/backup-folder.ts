@@ -77,11 +77,11 @@ export async function doesAnswer(folder: string, timeoutMs = TIMEOUT_MS): Promis
   })
 }
 
-/** Returns the free space of a folder in bytes; undefined if the folder does not exist. */
+/** Returns the free space of a folder in bytes; undefined if the folder does not exist, or its filesystem reports no size. */
 export function freeBytes(root: string): number | undefined {
   try {
-    const {bavail, bsize} = fs.statfsSync(root)
-    return bavail * bsize
+    const {bavail, blocks, bsize} = fs.statfsSync(root)
+    return blocks === 0 ? undefined : bavail * bsize
   } catch {
     return undefined
   }

@@ -5,6 +5,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {CATALOG_MIGRATION} from './catalog-migration.js'
 import {contentsOf, salvage, writeBack, type Contents} from './memory-copy.js'
+import {QueryCache} from './query-cache.js'
 import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
 
 export type {Row, SqliteModule}
@@ -95,6 +96,10 @@ const MIGRATIONS = [
    create table templates (file text primary key, vmids text not null) strict;`,
   CATALOG_MIGRATION,
   `alter table outbox add column title text;`,
+  // An index that starts with the service makes each round of checks write one page per service.
+  `drop index results_by_health;
+   drop index hours_by_health;
+   create index results_by_period on results (time / 600000, health, time, response_ms);`,
 ]
 
 const HOUR_MS = 3_600_000
@@ -120,6 +125,7 @@ interface Connection {
 /** The state of the autopilot in an SQLite file, which all processes of a user share. */
 export class Database {
   readonly #statements = new Map<string, Statement>()
+  readonly #cache = new QueryCache()
   #isInTransaction = false
 
   private constructor(
@@ -178,9 +184,35 @@ export class Database {
     return this.#execute(sql, (statement) => statement.get(...values) as Row | undefined)
   }
 
+  /**
+   * Like `all`, but parses the rows, and reuses the result until any process changes what the query has read. Rows that parse to
+   * undefined are left out. Results stay in memory, so `values` must not vary without limit.
+   * @param tables all tables that the query reads
+   */
+  cached<T>(
+    tables: readonly string[],
+    parse: (row: Row) => T | undefined,
+    sql: string,
+    ...values: readonly (number | string | null)[]
+  ): readonly T[] {
+    const version = Number(this.get('pragma data_version')?.['data_version'])
+    const read = (): T[] => this.all(sql, ...values).flatMap((row) => parse(row) ?? [])
+    return this.#cache.get(version, tables, sql + JSON.stringify(values), read)
+  }
+
   /** Runs a statement, and returns the number of changed rows. */
   run(sql: string, ...values: readonly (number | string | null)[]): number {
+    this.#cache.invalidate(sql)
     return this.#execute(sql, (statement) => Number(statement.run(...values).changes))
+  }
+
+  /** Inserts or replaces a row. Writes nothing if the table already has exactly this row. */
+  put(table: string, row: Row): void {
+    const columns = Object.keys(row)
+    const values = columns.map((column) => `excluded.${column}`).join()
+    const sql = `insert into ${table} (${columns.join()}) values (${columns.map(() => '?').join()})
+      on conflict do update set (${columns.join()}) = (${values}) where (${columns.join()}) is not (${values})`
+    this.run(sql, ...Object.values(row))
   }
 
   /**
@@ -193,6 +225,10 @@ export class Database {
       this.#isInTransaction = true
       try {
         return inTransaction(this.connection.sqlite, work)
+      } catch (error) {
+        // The cache may contain rows that were rolled back.
+        this.#cache.clear()
+        throw error
       } finally {
         this.#isInTransaction = false
       }
@@ -223,6 +259,7 @@ export class Database {
 
   close(): void {
     this.#statements.clear()
+    this.#cache.clear()
     this.connection.sqlite.close()
   }
 
@@ -316,7 +353,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
 
     const damaged = condition === 'damaged' ? setAside(file) : undefined
     sqlite ??= connect()
-    sqlite.exec('pragma journal_mode = wal; pragma synchronous = full')
+    sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
     saveBeforeUpgrade(sqlite, file)
     migrate(sqlite)
     return ok({mode: 'disk', sqlite, damaged})

@@ -6,6 +6,11 @@ import type {Database, Row} from './database.js'
 const HOUR_MS = 3_600_000
 const RESULTS_MS = 48 * HOUR_MS
 const HOURS_MS = 90 * 24 * HOUR_MS
+/** How long results that change nothing are collected. It must stay far below the time after which a result expires. */
+const BATCH_MS = 60_000
+/** Single results are indexed by periods of this length. It must match the index `results_by_period`. */
+const PERIOD_MS = 600_000
+const SERVICE_ID = "(select id from health where kind = 'service' and key = ?)"
 
 export interface CheckedHour {
   /** Start of the hour, in ms since 1970. */
@@ -16,56 +21,65 @@ export interface CheckedHour {
   readonly responseMs?: number
 }
 
+interface CheckResult {
+  readonly health: Health
+  /** ms since 1970 */
+  readonly time: number
+}
+
 /** Stores results of health checks: the last state of everything that is monitored, single results for two days, and hourly totals for three months. */
 export class HealthRecords {
+  /** Results that are not written yet, oldest first. */
+  #batch: CheckResult[] = []
+  #writtenAt = Number.NEGATIVE_INFINITY
+  #prunedHour: number | undefined
+  #pastTotals: {readonly range: string; readonly rows: readonly Row[]} | undefined
+
   constructor(private readonly database: Database) {}
 
+  /** Returns the latest result of everything by name, including results that are not written yet. */
   last(): Map<string, Health> {
-    return new Map(
-      this.database.all('select * from health').map((row): [string, Health] => {
-        const one = monitoredIn(row)
-        return [
-          one.name,
-          {
-            ...{...one, state: row['state'] as HealthState, since: Number(row['since'])},
-            ...{checkedAt: Number(row['checked_at']), count: Number(row['count'])},
-            ...defined({
-              problem: (row['problem'] ?? undefined) as string | undefined,
-              cause: row['cause'] === null ? undefined : monitoredIn({kind: row['cause']!, key: row['cause_key']!}),
-              responseMs: (row['response_ms'] ?? undefined) as number | undefined,
-            }),
-          },
-        ]
-      }),
-    )
+    const rows = this.database.cached(['health'], healthIn, 'select * from health')
+    const latest = new Map(rows.map((health) => [health.name, health]))
+    // A change that another process has recorded in the meantime takes precedence.
+    for (const {health} of this.#batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
+    return latest
   }
 
-  /** Adds results. Must be called in a transaction. Failures during maintenance, of the check itself or of a dependency do not reduce the uptime. */
-  add(health: readonly Health[], now: number): void {
-    const hour = now - (now % HOUR_MS)
-    for (const {cause, checkedAt, count, key, kind, problem, responseMs, since, state} of health) {
-      const row = this.database.get(
-        `insert into health (kind, key, state, since, checked_at, count, problem, cause, cause_key, response_ms)
-         values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
-         on conflict (kind, key) do update set state = excluded.state, since = excluded.since,
-           checked_at = excluded.checked_at, count = excluded.count, problem = excluded.problem, cause = excluded.cause,
-           cause_key = excluded.cause_key, response_ms = excluded.response_ms
-         returning id`,
-        ...[kind, key, state, since, checkedAt, count, problem ?? null],
-        ...[cause?.kind ?? null, cause?.key ?? null, responseMs ?? null],
-      )
-      if (state === 'maintenance' || state === 'unknown' || state === 'unreachable') continue
-      const id = Number(row?.['id'])
-      this.database.run('insert or replace into results values (?, ?, ?)', now, id, responseMs ?? null)
-      this.database.run(
-        `insert into hours values (?, ?, 1, ?, ?) on conflict do update set
-           checks = checks + 1, failures = failures + excluded.failures, response_ms = response_ms + excluded.response_ms`,
-        ...[hour, id, state === 'up' ? 0 : 1, responseMs ?? 0],
-      )
+  /**
+   * Adds results. Must be called in a transaction.
+   * @param mayWait keep the results in memory if they only confirm the recorded states. A call a minute later writes them, and
+   * the caller must call `flush` at the end.
+   */
+  add(results: readonly Health[], now: number, {mayWait = false} = {}): void {
+    const added = results.map((health) => ({health, time: now}))
+    const isEarly = mayWait && Math.abs(now - this.#writtenAt) < BATCH_MS
+    if (isEarly && results.every((health) => confirms(health, this.#recorded(health)))) {
+      this.#batch.push(...added)
+      return
     }
 
-    this.database.run('delete from results where time < ?', now - RESULTS_MS)
-    this.database.run('delete from hours where hour < ?', now - HOURS_MS)
+    // The whole batch is written, because readers compare the times of results with each other.
+    this.flush()
+    for (const result of added) {
+      this.#saveState(result.health)
+      this.#saveHistory(result)
+    }
+
+    this.#writtenAt = now
+    this.#prune(now)
+  }
+
+  /** Writes the results that are only in memory. */
+  flush(): void {
+    if (this.#batch.length === 0) return
+    this.database.transaction(() => {
+      for (const result of this.#batch) {
+        if (confirms(result.health, this.#recorded(result.health))) this.#saveState(result.health)
+        this.#saveHistory(result)
+      }
+    })
+    this.#batch = []
   }
 
   /** Deletes what is not monitored any more. */
@@ -75,29 +89,19 @@ export class HealthRecords {
 
   /** Returns the hourly totals of a service. */
   hours(service: string, since: number): CheckedHour[] {
-    const sql = `select hour, checks, failures, response_ms from hours
-      where health = (select id from health where kind = 'service' and key = ?) and hour >= ? order by hour`
-    return this.database.all(sql, service, since).map((row) => hourOf(row))
-  }
-
-  /** Returns the hourly totals of all names, without response times. */
-  recentHours(since: number): Map<string, CheckedHour[]> {
-    // The hours of each name are joined to one row, because reading a row for each hour takes ten times as long.
-    const sql = `select kind, key, json_group_array(json_object('time', hour, 'checks', checks, 'failures', failures)) as hours
-      from health cross join hours on id = health where hour >= ? group by id`
-    return new Map(
-      this.database
-        .all(sql, since)
-        .map((row) => [monitoredIn(row).name, JSON.parse(String(row['hours'])) as CheckedHour[]]),
-    )
+    // Looking up each hour is much faster than reading the hours of all services.
+    const sql = `with recursive recorded (start) as (
+        select min(hour) from hours where hour >= ?
+        union all select (select min(hour) from hours where hour > start) from recorded where start is not null)
+      select hour, checks, failures, response_ms from recorded cross join hours on hour = start and health = ${SERVICE_ID}
+      order by hour`
+    return this.database.all(sql, since, service).map((row) => hourOf(row))
   }
 
   /** Returns the last checks of a service, oldest first. Those that failed have no response time. */
   checks(service: string, limit: number): {readonly time: number; readonly responseMs?: number}[] {
-    const sql = `select time, response_ms from results
-      where health = (select id from health where kind = 'service' and key = ?) order by time desc limit ?`
     return this.database
-      .all(sql, service, limit)
+      .all(`${selectResults('time, response_ms')} order by time desc limit ?`, service, limit)
       .map((row) => ({
         time: Number(row['time']),
         ...defined({responseMs: (row['response_ms'] ?? undefined) as number | undefined}),
@@ -107,27 +111,120 @@ export class HealthRecords {
 
   /** Returns the average response times of a service, which are available for two days. */
   responses(service: string, since: number, stepMs: number): {readonly time: number; readonly responseMs: number}[] {
-    const sql = `select time - time % ? as step, avg(response_ms) as response_ms from results
-      where health = (select id from health where kind = 'service' and key = ?) and time >= ? and response_ms is not null
-      group by step order by step`
+    const sql = `${selectResults('time - time % ? as step, avg(response_ms) as response_ms')}
+      where time >= ? and response_ms is not null group by step order by step`
     return this.database
       .all(sql, stepMs, service, since)
       .map((row) => ({time: Number(row['step']), responseMs: Math.round(Number(row['response_ms']))}))
   }
 
-  /** Returns the share of successful checks since the given time, by name. */
-  uptime(since: number): Map<string, number> {
-    const sums = this.database.all(
-      // `cross join` makes SQLite read the tables in this order, which fits the index.
-      `select kind, key, sum(checks) as checks, sum(failures) as failures from health cross join hours on id = health
-       where hour >= ? group by id`,
-      since,
-    )
-    return new Map(sums.map((row) => [monitoredIn(row).name, 1 - Number(row['failures']) / Number(row['checks'])]))
+  /** Returns the share of successful checks since the given time, by name. Times are in ms since 1970. */
+  uptime(since: number, now: number): Map<string, number> {
+    const sumsOf = (from: number, to: number): Row[] =>
+      this.database.all(
+        `select kind, key, checks, failures from health join (
+           select health, sum(checks) as checks, sum(failures) as failures from hours where hour >= ? and hour < ? group by health)
+         on id = health`,
+        from,
+        to,
+      )
+    // Only the last two hours can still get results, so the sums of the others are read once an hour.
+    const first = Math.ceil(since / HOUR_MS) * HOUR_MS
+    const recent = Math.max(first, startOfHour(now) - HOUR_MS)
+    const range = `${first} ${recent}`
+    if (this.#pastTotals?.range !== range) this.#pastTotals = {range, rows: sumsOf(first, recent)}
+
+    const totals = new Map<string, {checks: number; failures: number}>()
+    for (const row of [...this.#pastTotals.rows, ...sumsOf(recent, Number.MAX_SAFE_INTEGER)]) {
+      const {name} = monitoredIn(row)
+      const {checks = 0, failures = 0} = totals.get(name) ?? {}
+      totals.set(name, {checks: checks + Number(row['checks']), failures: failures + Number(row['failures'])})
+    }
+
+    return new Map([...totals].map(([name, {checks, failures}]) => [name, 1 - failures / checks]))
+  }
+
+  #recorded({key, kind}: Monitored): Health | undefined {
+    const row = this.database.get('select * from health where kind = ? and key = ?', kind, key)
+    return row && healthIn(row)
+  }
+
+  #saveState({cause, checkedAt, count, key, kind, problem, responseMs, since, state}: Health): void {
+    const sql = `insert into health (kind, key, state, since, checked_at, count, problem, cause, cause_key, response_ms)
+      values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+      on conflict (kind, key) do update set state = excluded.state, since = excluded.since,
+        checked_at = excluded.checked_at, count = excluded.count, problem = excluded.problem, cause = excluded.cause,
+        cause_key = excluded.cause_key, response_ms = excluded.response_ms`
+    const details = [problem, cause?.kind, cause?.key, responseMs].map((value) => value ?? null)
+    this.database.run(sql, kind, key, state, since, checkedAt, count, ...details)
+  }
+
+  /** Failures during maintenance, of the check itself or of a dependency do not reduce the uptime. */
+  #saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
+    if (state === 'maintenance' || state === 'unknown' || state === 'unreachable') return
+    const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
+    if (row === undefined) return
+    const id = Number(row['id'])
+    this.database.run('insert or replace into results values (?, ?, ?)', time, id, responseMs ?? null)
+    const sql = `insert into hours values (?, ?, 1, ?, ?) on conflict do update set
+      checks = checks + 1, failures = failures + excluded.failures, response_ms = response_ms + excluded.response_ms`
+    this.database.run(sql, startOfHour(time), id, state === 'up' ? 0 : 1, responseMs ?? 0)
+  }
+
+  /** Deletes old history once an hour. Deleting it row by row would write the same pages again and again. */
+  #prune(now: number): void {
+    const hour = startOfHour(now)
+    if (hour === this.#prunedHour) return
+    this.database.run('delete from results where time < ?', now - RESULTS_MS)
+    this.database.run('delete from hours where hour < ?', now - HOURS_MS)
+    this.#prunedHour = hour
   }
 }
 
+const startOfHour = (time: number): number => time - (time % HOUR_MS)
+
 const monitoredIn = ({key, kind}: Row): Monitored => monitored(kind as MonitoredKind, String(key))
+
+/** True if a result is not older than the recorded one, and changes nothing that decides about later states and alerts. */
+function confirms(result: Health, recorded: Health | undefined): boolean {
+  return (
+    recorded !== undefined &&
+    result.checkedAt >= recorded.checkedAt &&
+    result.state === recorded.state &&
+    result.since === recorded.since &&
+    result.count === recorded.count &&
+    result.cause?.name === recorded.cause?.name
+  )
+}
+
+/** Returns a query for the single results of a service, which looks them up period by period. The service is a parameter. */
+function selectResults(columns: string): string {
+  const firstPeriod = `select time / ${PERIOD_MS} from results`
+  return `with recursive periods (period) as (
+      select (${firstPeriod} order by time limit 1)
+      union all select (${firstPeriod} where time >= (period + 1) * ${PERIOD_MS} order by time limit 1)
+        from periods where period is not null)
+    select ${columns} from periods cross join results indexed by results_by_period
+      on time / ${PERIOD_MS} = +period and health = ${SERVICE_ID}`
+}
+
+function healthIn(row: Row): Health {
+  const {key, kind, name} = monitoredIn(row)
+  return {
+    kind,
+    key,
+    name,
+    state: row['state'] as HealthState,
+    since: Number(row['since']),
+    checkedAt: Number(row['checked_at']),
+    count: Number(row['count']),
+    ...defined({
+      problem: (row['problem'] ?? undefined) as string | undefined,
+      cause: row['cause'] === null ? undefined : monitoredIn({kind: row['cause']!, key: row['cause_key']!}),
+      responseMs: (row['response_ms'] ?? undefined) as number | undefined,
+    }),
+  }
+}
 
 function hourOf(row: Row): CheckedHour {
   const [checks, failures, sum] = [Number(row['checks']), Number(row['failures']), Number(row['response_ms'])]

@@ -91,10 +91,7 @@ export class Messages {
   /** Records a subject. It is unsettled until every channel has said the last word about it. */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MOST_TURNS))
-    this.database.run(
-      'insert or replace into subjects values (?, ?, ?, ?, ?)',
-      ...[key, file, name, kept, Number(isSettled)],
-    )
+    this.database.put('subjects', {key, file, name, turns: kept, is_settled: Number(isSettled)})
   }
 
   /** Returns until when nothing is said of a name, in ms since 1970; infinity: until it works again. */

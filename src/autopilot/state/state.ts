@@ -129,11 +129,9 @@ export class AutopilotState {
     const sql = `select runs.*, count(service) as steps, sum(outcome is 'ok') as ok, sum(outcome is 'failed') as failed
       from (select * from runs where id = coalesce(?, id) order by started_at desc, id desc limit ?) as runs left join steps on run = id
       group by id order by runs.started_at desc, id desc`
-    return this.database.all(sql, id ?? null, limit).map((row) => ({
-      ...{id: String(row['id']), kind: row['kind'] as RunKind, startedAt: Number(row['started_at'])},
-      ...defined({endedAt: numberIn(row['ended_at']), file: (row['file'] ?? undefined) as string | undefined}),
-      ...{steps: Number(row['steps']), ok: Number(row['ok']), failed: Number(row['failed'])},
-    }))
+    // The metrics count all runs at each request.
+    if (id === undefined) return [...this.database.cached(['runs', 'steps'], runOf, sql, null, limit)]
+    return this.database.all(sql, id, limit).map((row) => runOf(row))
   }
 
   /**
@@ -148,6 +146,11 @@ export class AutopilotState {
 
   steps(run: string): Step[] {
     return this.database.all('select * from steps where run = ? order by rowid', run).map((row) => stepOf(row))
+  }
+
+  step(run: string, service: string): Step | undefined {
+    const row = this.database.get('select * from steps where run = ? and service = ?', run, service)
+    return row && stepOf(row)
   }
 
   /** Returns the steps of a service, newest first. Steps that never started, e.g. because the service was locked by another run, are omitted. */
@@ -214,11 +217,12 @@ export class AutopilotState {
   /**
    * Records that interrupted restores in place will not be completed.
    * @param run the run that has taken their place
+   * @param isReplaced selects the restores; by default, all of them
    */
-  closeRestores(service: string, run: string): void {
+  closeRestores(service: string, run: string, isReplaced: (step: ServiceStep) => boolean = () => true): void {
     this.transaction(() => {
       for (const step of this.openRestores(service))
-        if (step.run !== run && step.result?.['inPlace'] === true)
+        if (step.run !== run && step.result?.['inPlace'] === true && isReplaced(step))
           this.closeStep(step.run, step, {message: `replaced by run ${run}`})
     })
   }
@@ -254,13 +258,13 @@ export class AutopilotState {
 
   /** True if a running process is working on a run that includes a service. */
   isRunning(service: string): boolean {
-    return [...this.activeRuns()].some((run) => this.steps(run).some((step) => step.service === service))
+    return [...this.activeRuns()].some((run) => this.step(run, service) !== undefined)
   }
 
   /** Locks a service for this process, and returns its step as it was before. */
   startStep(run: string, service: string): Result<Step, Failure> {
     return this.transaction(() => {
-      const before = this.steps(run).find((step) => step.service === service) ?? {service, state: 'planned'}
+      const before = this.step(run, service) ?? {service, state: 'planned'}
       return this.#lock(run, service).map(() => {
         this.database.run(
           "update steps set state = 'started', started_at = coalesce(started_at, ?) where run = ? and service = ?",
@@ -385,7 +389,7 @@ export class AutopilotState {
   }
 
   setLastTime(job: string, time: number): void {
-    this.database.run('insert or replace into schedules values (?, ?)', job, time)
+    this.database.put('schedules', {name: job, last: time})
   }
 
   /** Returns the id of the backup folder that was last used at this path. */
@@ -394,7 +398,7 @@ export class AutopilotState {
   }
 
   setRootId(path: string, id: string): void {
-    this.database.run('insert or replace into roots values (?, ?)', path, id)
+    this.database.put('roots', {path, id})
   }
 
   /** Fails with `locked` if a run is working on a service now. */
@@ -424,6 +428,18 @@ export class AutopilotState {
       ...[service, run, holder(this.processId), this.now()],
     )
     return ok(undefined)
+  }
+}
+
+function runOf(row: Row): Run {
+  return {
+    id: String(row['id']),
+    kind: row['kind'] as RunKind,
+    startedAt: Number(row['started_at']),
+    ...defined({endedAt: numberIn(row['ended_at']), file: (row['file'] ?? undefined) as string | undefined}),
+    steps: Number(row['steps']),
+    ok: Number(row['ok']),
+    failed: Number(row['failed']),
   }
 }
 

@@ -1,4 +1,4 @@
-import {printable, printableLines} from '../output/text-width.js'
+import {printable, printableLines, truncate} from '../output/text-width.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
 
 /** Shows the current step on stderr. */
@@ -6,6 +6,8 @@ export interface Progress {
   start(text: string): void
   /** @param fraction 0..1, if known */
   update(text: string, fraction?: number): void
+  /** Shows lines below the current step, until the next call replaces them. Only on a terminal. */
+  details(lines: readonly string[]): void
   succeed(text?: string): void
   fail(text?: string): void
   /** Prints a line that stays visible. */
@@ -30,6 +32,7 @@ export function createProgress(runtime: Runtime, options: ProgressOptions): Prog
 class SilentProgress implements Progress {
   start(): void {}
   update(): void {}
+  details(): void {}
   succeed(): void {}
   fail(): void {}
   note(): void {}
@@ -55,6 +58,8 @@ class ScriptProgress implements Progress {
     this.#current = text
     this.#step(text)
   }
+
+  details(): void {}
 
   succeed(text = `${this.#current}: done`): void {
     this.#step(text)
@@ -82,13 +87,14 @@ class TerminalProgress implements Progress {
   #spinner: Spinner | undefined
   #loading = false
   #text: string | undefined
+  #details: readonly string[] = []
 
   constructor(private readonly runtime: Runtime) {}
 
   start(step: string): void {
     const text = printable(step)
     this.#text = text
-    if (this.#spinner) this.#spinner.start(text)
+    if (this.#spinner) this.#spinner.start(this.#frame())
     else this.#load()
   }
 
@@ -96,8 +102,13 @@ class TerminalProgress implements Progress {
     const text = printable(step)
     this.#text = fraction === undefined ? text : `${text} ${Math.floor(fraction * 100)}%`
     if (!this.#spinner) this.#load()
-    else if (this.#spinner.isSpinning) this.#spinner.text = this.#text
-    else this.#spinner.start(this.#text)
+    else if (this.#spinner.isSpinning) this.#spinner.text = this.#frame()
+    else this.#spinner.start(this.#frame())
+  }
+
+  details(lines: readonly string[]): void {
+    this.#details = lines
+    if (this.#spinner?.isSpinning) this.#spinner.text = this.#frame()
   }
 
   succeed(text = this.#text): void {
@@ -120,6 +131,11 @@ class TerminalProgress implements Progress {
     this.#spinner?.stop()
   }
 
+  #frame(): string {
+    const width = (this.runtime.stderr.columns ?? 80) - 1
+    return [this.#text, ...this.#details.map((line) => truncate(printable(line), width))].join('\n')
+  }
+
   #end(symbol: string, text: string | undefined): void {
     this.stop()
     if (text !== undefined) this.runtime.stderr.write(`${symbol} ${printableLines(text)}\n`)
@@ -132,7 +148,7 @@ class TerminalProgress implements Progress {
       const color = wantsColor(this.runtime.stderr, this.runtime.env)
       // discardStdin off: ora would otherwise swallow Ctrl-C handling and typed-ahead input.
       this.#spinner = ora({discardStdin: false, isEnabled: true, ...(color ? {} : {color: false as never})})
-      if (this.#text !== undefined) this.#spinner.start(this.#text)
+      if (this.#text !== undefined) this.#spinner.start(this.#frame())
     })
   }
 }

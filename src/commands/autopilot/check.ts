@@ -36,7 +36,7 @@ export default class AutopilotCheck extends AutopilotCommand {
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
     if (argv.length === 0) await this.warnOfUnlisted(autopilot)
     await this.deliver(autopilot)
-    const uptime = health.uptime(this.runtime.now() - MONTH_MS)
+    const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
     const rows = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)
     if (rows.some(({state}) => BROKEN.has(state))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {

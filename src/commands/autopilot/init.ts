@@ -2,6 +2,7 @@ import path from 'node:path'
 import {Flags} from '@oclif/core'
 
 import {currentContext} from '../../autopilot/cli/cluster-context.js'
+import {chooseBackend, passwordLines} from '../../autopilot/cli/init/backend.js'
 import {channelsOf, copiesOf, topicOf} from '../../autopilot/cli/init/choices.js'
 import {InitCommand} from '../../autopilot/cli/init/command.js'
 import {answerFlags} from '../../autopilot/cli/init/flags.js'
@@ -16,6 +17,7 @@ export default class AutopilotInit extends InitCommand {
   static override description = [
     'In a terminal, a setup wizard asks about backups, alerts, updates and additional backup destinations. The setup wizard shows the config file before saving it, then offers to start the autopilot.',
     'By default, the autopilot backs up every VM and container, including guests that you create later. The autopilot does not back up templates. To set up the autopilot without Proxmox VE, use --host or --root.',
+    'Backups of files go to a restic repository, which stores only changes. If restic is missing, the setup wizard offers to install it. Without restic, the autopilot writes one full archive per backup.',
     'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace.',
   ].join('\n\n')
   static override examples = [
@@ -45,7 +47,7 @@ export default class AutopilotInit extends InitCommand {
     const file = newAutopilotFile(environment, this.file)
     const hosted = await this.onHosts(file, flags.host ?? [])
     const before = flags.replace ? undefined : existingText(file)
-    const [answer] = Object.keys(answerFlags).filter((name) => flags[name as keyof typeof flags] !== undefined)
+    const [answer] = Object.keys(answerFlags).filter((name) => (flags[name as keyof typeof flags] ?? false) !== false)
     if (before !== undefined && answer !== undefined) {
       const hint = 'Edit it, or write a new one with --replace'
       this.fail('already-exists', `--${answer} is for a new file, but ${file} exists`, {hint})
@@ -61,9 +63,22 @@ export default class AutopilotInit extends InitCommand {
     const root = flags.root === undefined ? undefined : path.resolve(this.runtime.cwd, flags.root)
     const channels = channelsOf(flags, await this.mailPassword(flags), environment)
     const {except, updates} = flags
+    const copies = copiesOf(flags, environment)
+    const storesFiles = root !== undefined || hosted.length > 0 || copies.some((copy) => 'root' in copy)
+    const backend = await chooseBackend(
+      this,
+      {...flags, root, storesFiles, isAsked: this.isAsked, uid: environment.uid},
+      this.programs,
+    )
     const text = draftText(draft, {
-      ...{context: context?.name, hosted, root, except: except ?? [], updates},
-      ...{channels, copies: copiesOf(flags, environment)},
+      context: context?.name,
+      hosted,
+      root,
+      backend,
+      except: except ?? [],
+      updates,
+      channels,
+      copies,
     })
     const settings = await this.unwrap(this.load({file, text}))
     await this.warnOfSimulator(settings)
@@ -84,6 +99,8 @@ export default class AutopilotInit extends InitCommand {
     }
 
     await this.warnOfRoom(storage, except ?? [])
+    for (const line of await passwordLines(settings, copies)) this.note(line)
+    await this.reportFileSpace(settings)
 
     const services = guests.length + hosted.length
     const summary = `${file} written: ${counted(services, 'service')}, ${where === undefined ? 'no storage for backups found' : `backups go to ${where}`}`

@@ -1,3 +1,4 @@
+import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
 import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run-words.js'
@@ -19,6 +20,7 @@ export default class AutopilotRestoreTest extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotRestoreTest)
+    limitHeapGrowth()
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)
     const services = argv.length === 0 ? tests.choose() : await this.services(argv as string[])

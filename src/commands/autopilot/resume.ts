@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {Args} from '@oclif/core'
 
+import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {resultsOf} from '../../cli/output/results.js'
 import {runHistory} from '../../autopilot/runs/history.js'
 import {type BackupOptions, BackupRuns} from '../../autopilot/jobs/backup.js'
@@ -71,6 +72,7 @@ export default class AutopilotResume extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotResume)
+    limitHeapGrowth()
     const found = await this.open('create')
     const unfinished = runHistory(found.state, RECENT_RUNS).filter(({open}) => open > 0)
     // What is half restored is not backed up, so a newer backup could not be continued before.

@@ -1,8 +1,9 @@
 import path from 'node:path'
 
+import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {actionsOf} from '../../autopilot/cli/actions.js'
-import {serveFlags, addressOf, dashboardAssets, namesOf, readToken, saveMemory} from '../../autopilot/cli/serve.js'
+import {serveFlags, addressOf, dashboardAssets, namesOf, readToken} from '../../autopilot/cli/serve.js'
 import {defined} from '../../domain/defined.js'
 import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
@@ -34,7 +35,8 @@ export default class AutopilotServe extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotServe)
-    saveMemory()
+    // The daemon is mostly idle, so its memory matters more than its CPU time.
+    limitHeapGrowth(0)
     const {host, port} = addressOf(flags.listen)
     const autopilot = await this.open('create')
     const reader = {

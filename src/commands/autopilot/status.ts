@@ -39,6 +39,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     ),
   }
 
+  protected override readonly needsGuests = 'quick'
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotStatus)
     const autopilot = await this.open()

@@ -3,6 +3,7 @@ import {Flags} from '@oclif/core'
 import {checkPlugins} from '../../autopilot/file/plugins.js'
 import {listBackups} from '../../autopilot/jobs/backups.js'
 import {allCopyTargets, checkCopyable} from '../../autopilot/jobs/replicate.js'
+import {ScanBatch} from '../../autopilot/jobs/scan.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
 import {pluginsOf} from '../../autopilot/settings/settings.js'
 import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
@@ -12,15 +13,17 @@ import {counted} from '../../domain/text/lines.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {lackText} from '../../autopilot/estimate/room.js'
 import {StorageEstimates} from '../../autopilot/estimate/storage.js'
-import {isInCluster} from '../../autopilot/settings/target.js'
+import {primaryTargets} from '../../autopilot/settings/target.js'
 import {AllGuests} from '../../autopilot/hosts/all-guests.js'
 import {BackupRuns} from '../../autopilot/jobs/backup.js'
+import {downloadLines, forecastDestinations} from '../../autopilot/jobs/forecast.js'
+import {reportSpace} from '../../autopilot/cli/findings.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 
 export default class AutopilotValidate extends AutopilotCommand {
   static override summary = 'Validate the autopilot config file.'
   static override description =
-    'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist. Validation changes nothing and sends no notifications.'
+    'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist, and that the backups will fit under the retention policy. For each remote repository, the command shows how much verification downloads per month. Validation changes nothing and sends no notifications.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --online']
   static override flags = {
     online: Flags.boolean({
@@ -38,16 +41,22 @@ export default class AutopilotValidate extends AutopilotCommand {
     if (channels.length === 0) await this.warning(NO_CHANNEL)
     this.unwrap(checkPlugins(pluginsOf(settings)))
     const summary = {file, services: services.length, channels: channels.length}
-    const autopilot = flags.online || settings.copies.length > 0 ? await this.open() : undefined
+    const hasRepositoryOrCopies = settings.backup.repository !== undefined || settings.copies.length > 0
+    const autopilot = flags.online || hasRepositoryOrCopies ? await this.open() : undefined
     for (const one of (await autopilot?.part(Survival).assumptions()) ?? [])
       this.note(`${one}. If that is wrong, set its place in the autopilot file, e.g. place: home or place: office`)
-    if (!flags.online || autopilot === undefined)
-      return this.present(summary, {
-        text: `${file} is valid: ${counted(services.length, 'service')}, ${counted(channels.length, 'channel')}`,
-      })
+    if (!flags.online || autopilot === undefined) {
+      const forecasts = autopilot === undefined ? [] : await forecastDestinations(autopilot)
+      const destinations = forecasts.filter(({download}) => download !== undefined)
+      const valid = `${file} is valid: ${counted(services.length, 'service')}, ${counted(channels.length, 'channel')}`
+      const text = [valid, ...downloadLines(destinations)].join('\n')
+      return this.present({...summary, ...(destinations.length > 0 && {destinations})}, {text})
+    }
+
     if (settings.guests !== undefined) this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster()))
     await this.warnOfUnlisted(autopilot)
-    const unprotected = await autopilot.part(Survival).unprotected(services.filter(({backup}) => backup))
+    const backedUp = services.filter(({backup}) => backup)
+    const unprotected = await autopilot.part(Survival).unprotected(backedUp)
     for (const lost of new Set(unprotected.map((one) => one.lost))) {
       const names = unprotected.flatMap((one) => (one.lost === lost ? one.service : []))
       await this.warning(
@@ -55,17 +64,16 @@ export default class AutopilotValidate extends AutopilotCommand {
       )
     }
 
-    const guests = services.filter((service) => service.backup && isInCluster(service))
-    const {rooms} = await autopilot.part(StorageEstimates).all(guests, {signal: this.signal})
-    for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
-
     const runs = new BackupRuns(autopilot)
+    const batch = new ScanBatch(autopilot, [...primaryTargets(settings), ...allCopyTargets(autopilot)])
     const places = await fanOut(
-      services.filter(({backup}) => backup),
+      backedUp,
       ({name}) => name,
-      (service) => runs.preview(service),
+      (service) => runs.preview(service, batch),
       {parallel: 4, signal: this.signal},
     )
+    for (const place of places)
+      for (const text of (place.ok && place.value.warnings) || []) await this.warning(`${place.target}: ${text}`)
     const secrets = await fanOut(
       channels,
       ({name}) => `channel ${name}`,
@@ -76,11 +84,17 @@ export default class AutopilotValidate extends AutopilotCommand {
       allCopyTargets(autopilot),
       ({name}) => name,
       (target) =>
-        listBackups(autopilot, target)
-          .andThrough(() => checkCopyable(autopilot, target))
+        listBackups(autopilot, target, {batch})
+          .andThrough(() => checkCopyable(autopilot, target, undefined, batch))
           .map((found) => ({copies: found.length})),
       {parallel: 4, signal: this.signal},
     )
+    // After the checks, because they bring the catalog up to date.
+    const estimates = autopilot.part(StorageEstimates)
+    const {destinations = [], rooms} = await estimates.all(backedUp, {signal: this.signal, isQuick: true})
+    for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
+    const fitting = await reportSpace(this, destinations)
+
     const checked = [...places, ...copies, ...secrets]
     const exitCode = checked.every(({ok}) => ok) ? 0 : EXIT_CODES['check-failed']
     const lines = [
@@ -89,7 +103,10 @@ export default class AutopilotValidate extends AutopilotCommand {
         one.ok ? `${one.target}: ${one.value.copies === 1 ? '1 copy' : `${one.value.copies} copies`}` : failedText(one),
       ),
       ...secrets.map((one) => (one.ok ? `${one.target}: ready` : failedText(one))),
+      ...fitting,
+      ...downloadLines(destinations),
     ]
-    return showResults<object>(this, checked, checked.length, {text: lines.join('\n')}, {exitCode, more: summary})
+    const more = {...summary, ...(destinations.length > 0 && {destinations})}
+    return showResults<object>(this, checked, checked.length, {text: lines.join('\n')}, {exitCode, more})
   }
 }

@@ -14,6 +14,11 @@ export function runIn(notes: string | undefined, service: string): string | unde
   return marked === service ? run : undefined
 }
 
+/** Returns the service in the mark of a backup; undefined if it has no mark. */
+export function serviceIn(notes: string | undefined): string | undefined {
+  return MARK.exec(notes ?? '')?.[2]
+}
+
 /** True if the autopilot made a backup, of whatever service. */
 export function isByAutopilot(notes: string | undefined): boolean {
   return MARK.test(notes ?? '')

@@ -88,22 +88,22 @@ export class BackupInventoryService extends Service {
 
   private volume(volume: string, {node}: BackupPlaces): ResultAsync<Backup, Failure> {
     const name = parseBackupVolume(volume)
-    return this.list({
-      ...(name !== undefined && {storages: [name.storage]}),
-      ...(node !== undefined && {node}),
-    }).andThen(({backups, unseen}) => {
-      const [found, another] = backups.filter((backup) => backup.volume === volume)
-      if (found !== undefined && another === undefined) return ok(found)
-      if (found !== undefined) {
-        const nodes = backups.filter((backup) => backup.volume === volume).map((backup) => backup.node)
-        return fail('ambiguous-name', `backup "${volume}" exists on several nodes: ${nodes.join(', ')}`, {
-          hint: 'Choose one with --node',
-          details: {volume, nodes},
-        })
-      }
+    const places = {...(name !== undefined && {storages: [name.storage]}), ...(node !== undefined && {node})}
+    return this.list(places, name?.vmid === undefined ? undefined : [{vmid: name.vmid}]).andThen(
+      ({backups, unseen}) => {
+        const [found, another] = backups.filter((backup) => backup.volume === volume)
+        if (found !== undefined && another === undefined) return ok(found)
+        if (found !== undefined) {
+          const nodes = backups.filter((backup) => backup.volume === volume).map((backup) => backup.node)
+          return fail('ambiguous-name', `backup "${volume}" exists on several nodes: ${nodes.join(', ')}`, {
+            hint: 'Choose one with --node',
+            details: {volume, nodes},
+          })
+        }
 
-      return err(unseen.length > 0 ? notSeen(`backup ${volume}`, unseen) : noVolume(volume))
-    })
+        return err(unseen.length > 0 ? notSeen(`backup ${volume}`, unseen) : noVolume(volume))
+      },
+    )
   }
 
   private ofGuest(reference: BackupReference, places: BackupPlaces): ResultAsync<Backup, Failure> {
@@ -146,8 +146,9 @@ export class BackupInventoryService extends Service {
     )
     const missing: UnseenStorage[] = [...unseen]
     const backups: Backup[] = []
+    const guests = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
     for (const [index, answer] of answers.entries()) {
-      if (answer.ok) backups.push(...answer.value.map((row) => named(row, resources.guests)))
+      if (answer.ok) backups.push(...answer.value.map((row) => named(row, guests)))
       else {
         if (answers.length === 1) return err(answer.error)
         missing.push({
@@ -159,14 +160,7 @@ export class BackupInventoryService extends Service {
     }
 
     const desired =
-      owners === undefined
-        ? backups
-        : backups.filter((backup) =>
-            owners.some(
-              ({type, vmid: id}) =>
-                backup.vmid === id && (type === undefined || backup.type === undefined || backup.type === type),
-            ),
-          )
+      owners === undefined ? backups : backups.filter((backup) => owners.some((owner) => isBackupOf(backup, owner)))
     return ok({backups: desired.sort(newestFirst), unseen: missing})
   }
 
@@ -181,6 +175,11 @@ export class BackupInventoryService extends Service {
 
     return err(last)
   }
+}
+
+/** True if a backup has the VMID of a guest, and its type as far as both are known. */
+export function isBackupOf(backup: Backup, {type, vmid}: Owner): boolean {
+  return backup.vmid === vmid && (type === undefined || backup.type === undefined || backup.type === type)
 }
 
 export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'node' | 'shared' | 'storage'>): Backup {
@@ -238,9 +237,9 @@ export function backupPlaces(
   return ok({requested, unseen})
 }
 
-function named(backup: Backup, guests: readonly Guest[]): Backup {
-  const guest = guests.find(({type, vmid}) => vmid === backup.vmid && type === backup.type)
-  return guest?.name === undefined ? backup : {...backup, guest: guest.name}
+function named(backup: Backup, guests: ReadonlyMap<number | undefined, Guest>): Backup {
+  const guest = guests.get(backup.vmid)
+  return guest?.name === undefined || guest.type !== backup.type ? backup : {...backup, guest: guest.name}
 }
 
 /** Finds the guest of backups by name; undefined if there is none. A number can be the VMID of a deleted guest. */

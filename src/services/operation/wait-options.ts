@@ -24,6 +24,8 @@ export interface WaitOptions {
    */
   readonly onCritical?: (left: string) => () => void
   readonly onStep?: (step: Step) => void
+  /** Called now and then with the new lines in the log of a long task. */
+  readonly onLog?: (lines: readonly string[]) => void
   /** Called with the UPID of each task, and with undefined when it has ended. */
   readonly onTask?: (upid: string | undefined) => void
   /** Called with the warnings of successful tasks. */

@@ -32,6 +32,9 @@ export interface StopPreview {
 
 export type StoppedTask = StopPreview & TaskResult
 
+/** Without a terminal, the log is read only this often, to save requests. */
+const POLLS_PER_LOG = 8
+
 /** What a kind of task needs beyond the usual wait. */
 export interface TaskObserver {
   /** The progress in the log so far. */
@@ -174,11 +177,13 @@ export class TaskService extends Service {
       }
 
       if (gone !== undefined) return err(gone)
-      if (waitOptions.onStep === undefined) continue
+      const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
+      if (waitOptions.onStep === undefined && !isLogDue) continue
       const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
       lines.push(...added)
+      waitOptions.onLog?.(added)
       const step = added.length > 0 ? stepOf(lines) : undefined
-      if (step !== undefined) waitOptions.onStep(step)
+      if (step !== undefined) waitOptions.onStep?.(step)
     }
   }
 

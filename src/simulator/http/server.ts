@@ -44,6 +44,8 @@ export interface InterferedRequest {
   readonly method: string
   /** Path as received, `/api2/json/…`, without the query. */
   readonly path: string
+  /** Query as received, without the `?`. */
+  readonly query: string
   /** The node that received the request. */
   readonly via: string
 }
@@ -217,7 +219,7 @@ export class NodeServer {
 
     const method = request.method ?? 'GET'
     const [rawPath = '/', query = ''] = splitOnce(request.url ?? '/', '?')
-    const interruption = await this.options.interference?.before?.({method, path: rawPath, via: this.node})
+    const interruption = await this.options.interference?.before?.({method, path: rawPath, query, via: this.node})
     await interruption?.holdRequest?.()
     if (interruption?.drop === 'before') {
       request.socket.destroy()

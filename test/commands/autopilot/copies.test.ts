@@ -164,6 +164,18 @@ describe('copies in other places', () => {
     expect(fs.readFileSync(at('out/cat.jpg'), 'utf8')).to.equal('purr')
   })
 
+  it('give back a single file in place if the primary backup is damaged', async () => {
+    configure({copies: [disk('usb')]})
+    fs.writeFileSync(at('photos/dog.jpg'), 'woof')
+    await backUp(0)
+    damageNewest()
+    for (const name of ['cat.jpg', 'dog.jpg']) fs.writeFileSync(at(`photos/${name}`), 'today')
+    const {stderr} = await run('backup', 'restore', 'photos', '--path', 'cat.jpg', '--in-place', '--yes')
+    expect(stderr).to.contain('using the copy in usb').and.contain('does not stop photos')
+    const contents = ['cat.jpg', 'dog.jpg'].map((name) => fs.readFileSync(at(`photos/${name}`), 'utf8'))
+    expect(contents).to.deep.equal(['purr', 'today'])
+  })
+
   for (const isStateLost of [false, true])
     it(`keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
       configure({retention: {keep_last: 1}, copies: [disk('usb')]})

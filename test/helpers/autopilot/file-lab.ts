@@ -2,8 +2,10 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {errAsync, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import {planPathRestore} from '../../../src/autopilot/browse/chosen-files.js'
+import {findPart} from '../../../src/autopilot/browse/listing.js'
 import type {Async} from '../../../src/autopilot/catalog/payload.js'
 import type {Restored} from '../../../src/autopilot/catalog/restorer.js'
 import type {Backup} from '../../../src/autopilot/catalog/selection.js'
@@ -16,6 +18,7 @@ import {Programs} from '../../../src/autopilot/programs/program.js'
 import type {BackupSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {primaryTarget} from '../../../src/autopilot/settings/target.js'
 import type {Database} from '../../../src/autopilot/state/database.js'
+import type {Failure} from '../../../src/domain/failure.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import type {Timing} from '../../../src/repositories/pve.js'
 import {DEFAULTS} from '../autopilot-settings.js'
@@ -96,6 +99,18 @@ export class FileLab {
     return chooseBackup(autopilot, this.service, {id}).andThen(
       (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, ...place})),
     )
+  }
+
+  /** Restores one file or folder from the newest backup to a folder, or in place if there is none. */
+  restorePath(wanted: string, folder?: string): Async<object> {
+    const {service} = this
+    const autopilot = this.open()
+    return safeTry<object, Failure>(async function* () {
+      const from = yield* chooseBackup(autopilot, service)
+      if (folder !== undefined) return (yield* planPathRestore(autopilot, service, from, {folder, wanted})).apply()
+      const part = yield* findPart(autopilot, service, from, {wanted})
+      return autopilot.part(RestoreRuns).restore(service, {from, inPlace: true, part})
+    })
   }
 
   /** Restores a backup to a new folder, and returns that folder. */

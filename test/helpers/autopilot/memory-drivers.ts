@@ -42,8 +42,13 @@ export class MemoryStorage {
   isOffline = false
   /** Like a Proxmox storage, it has its own retention and a flag that protects a backup. */
   isProxmox = false
+  /** Like a restic repository, it deletes the replicas of several services at once. */
+  isPooled = false
+  /** The number of replicas in each request to delete. */
+  readonly deletions: number[] = []
   /** How many replicas fit. */
   capacity = Infinity
+  traits: Pick<Destination, 'folder' | 'isPooled'> = {}
   medium = 'first disk'
   device: number | undefined
   /** The IDs of the replicas that were verified, in order. */
@@ -112,6 +117,7 @@ export class MemoryStorage {
     return {
       accepts: ['stream'],
       distance: 0,
+      ...this.traits,
       describe: () => okAsync(`${this.name}/${service}`),
       list: () =>
         this.#perform('list', () =>
@@ -137,13 +143,16 @@ export class MemoryStorage {
         }),
       delete: (receipts) =>
         this.#perform('delete', () => {
-          const replicas = receipts.flatMap((receipt) => find(receipt) ?? [])
+          const candidates = this.isPooled ? this.replicas : this.of(service)
+          const replicas = candidates.filter(({receipt}) => receipts.some(({id}) => id === receipt.id))
+          this.deletions.push(replicas.length)
           if (replicas.some(({isProtected}) => isProtected)) return fail('refused', 'the backup is protected')
           this.remove(...replicas)
           for (const replica of replicas) this.onDelete(replica)
           return ok()
         }),
       ...(this.isProxmox && {setProtected}),
+      ...(this.isPooled && {isPooled: true as const}),
     }
   }
 

@@ -13,20 +13,44 @@ import {Programs} from '../../../src/autopilot/programs/program.js'
 import type {Target} from '../../../src/autopilot/settings/target.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
+import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
 import {succeeded, type DataFault} from './destination-contract.js'
+
+/** Where `scripts/test-programs.mjs` installs conda-forge's restic. */
+const CURRENT_RESTIC = path.resolve('node_modules/.cache/restic/bin/restic')
+
+const resticOnPath = (): string => execFileSync('sh', ['-c', 'command -v restic'], {encoding: 'utf8'}).trim()
+
+/** Returns the restic on the PATH, and a current one if that is installed and has another version. */
+export function resticVersions(): {readonly program: string; readonly minor: number}[] {
+  const programs = [resticOnPath(), CURRENT_RESTIC].filter((program) => fs.existsSync(program))
+  const versions = programs.map((program) => {
+    const minor = Number(execFileSync(program, ['version'], {encoding: 'utf8'}).split('.')[1])
+    return {program, minor}
+  })
+  return versions.filter(({minor}, index) => index === 0 || minor !== versions[0]!.minor)
+}
 
 /** A folder with photos, and restic repositories that share one signing key and one state. */
 export class ResticLab {
   readonly home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-restic-'))
   readonly source = this.at('photos')
   readonly tree: Payload = {tree: {paths: [this.source], exclude: [], excludedPaths: []}}
-  readonly #env = {PATH: process.env['PATH'], HOME: this.home}
+  /** The number of days that have passed. */
+  days = 0
+  /** False for an append-only destination. */
+  prune = true
+  readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
+  readonly #startedAt = Date.now()
   readonly #ids = new Map<string, string>()
   readonly #times = new Map<string, number>()
   #runs = 0
 
-  constructor() {
+  constructor(program = resticOnPath()) {
+    fs.mkdirSync(this.at('bin'))
+    const script = `#!/bin/sh\necho "$*" >>'${this.at('commands')}'\nexec '${program}' "$@"\n`
+    fs.writeFileSync(this.at('bin/restic'), script, {mode: 0o755})
     fs.mkdirSync(this.source)
     this.write('cat.jpg', randomBytes(400_000))
   }
@@ -37,6 +61,13 @@ export class ResticLab {
 
   write(name: string, data: Buffer | string): void {
     fs.writeFileSync(path.join(this.source, name), data)
+  }
+
+  /** Returns the arguments of the restic processes that were started since the last call. */
+  commands(): string[] {
+    const lines = fs.readFileSync(this.at('commands'), 'utf8').split('\n').slice(0, -1)
+    fs.truncateSync(this.at('commands'))
+    return lines
   }
 
   tar(): Buffer {
@@ -61,14 +92,14 @@ export class ResticLab {
     const installation = {
       state,
       programs: new Programs(this.#env),
-      timing: systemClock,
+      timing: {...systemClock, now: () => this.#startedAt + this.days * DAY_MS},
       folderUse: 'create',
       keyFile: this.at('key'),
       cacheFolder: this.at('cache'),
     }
     const repositoryPassword = () => okAsync(new Secret(QUICK_PASSWORD))
     const backup = {backend: 'restic', repository, repositoryPassword, ...settings}
-    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup}}
+    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup, prune: this.prune}}
     const autopilot = new Autopilot(installation as unknown as Installation)
     return succeeded(resticRepository.open(target as unknown as Target, autopilot))
   }

@@ -142,6 +142,15 @@ describe('retention', () => {
     fc.assert(property, SEEDED)
   })
 
+  it('nothing expires in a damaged repository while it is unknown which backups are intact', () => {
+    const suspect: Observation = {...READ, kind: 'listed', damage: {message: 'bad', isUncertain: true}}
+    const property = fc.property(replicas, retention, (all, keep) => {
+      const listed = all.map((replica) => ({...replica, observations: [...replica.observations, suspect]}))
+      expect(expiredReplicas(listed, {retention: keep, timeZone: 'UTC', until: NOW, holds: []})).to.deep.equal([])
+    })
+    fc.assert(property, SEEDED)
+  })
+
   it('damaged backups never displace good ones, and a hold costs only one extra backup', () => {
     const property = fc.property(replicas, holds, (all, held) => {
       const good = all.filter((replica) => assess(replica).condition === 'intact')
@@ -209,6 +218,14 @@ describe('choosing a backup', () => {
     expect(chosen(damaged)).to.equal(undefined)
     expect(chosen({...damaged, mayBeIntact: true})).to.equal('damaged')
     expect(selectBackup([damaged], {id: 'damaged'}, NOW)).to.equal(damaged)
+  })
+
+  it('the first eight characters of a snapshot ID choose a backup, unless another backup shares them', () => {
+    const genuine = backup('a'.repeat(64), 1)
+    const planted = backup(`${'a'.repeat(63)}b`, 1)
+    expect(selectBackup([genuine], {id: 'aaaaaaaa'}, NOW)).to.equal(genuine)
+    expect(selectBackup([planted, genuine], {id: 'aaaaaaaa'}, NOW)).to.equal(undefined)
+    expect(selectBackup([planted, genuine], {id: genuine.id}, NOW)).to.equal(genuine)
   })
 
   it('of two replicas of one backup, the closer one is chosen although the other was written later', () => {

@@ -9,6 +9,8 @@ import {fail} from '../../../src/domain/failure.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import type {Autopilot} from '../../../src/autopilot/autopilot.js'
 import {Database} from '../../../src/autopilot/state/database.js'
+import {HealthRecords} from '../../../src/autopilot/state/health-records.js'
+import {monitored} from '../../../src/autopilot/settings/monitored.js'
 import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {AutopilotState, type RunKind} from '../../../src/autopilot/state/state.js'
 import {Daemon} from '../../../src/autopilot/daemon/daemon.js'
@@ -31,6 +33,7 @@ describe('the daemon', () => {
   let clock: sinon.SinonFakeTimers
   let state: AutopilotState
   let database: Database
+  let health: HealthRecords
   let storage: MemoryStorage
   let done: string[]
   let tidied: string[]
@@ -42,6 +45,7 @@ describe('the daemon', () => {
 
   beforeEach(async () => {
     database = await memoryDatabase()
+    health = new HealthRecords(database)
     storage = new MemoryStorage('nas')
     state = new AutopilotState(database, () => Date.now(), process.pid)
     // Timers that other tests have left must not run for days here.
@@ -115,7 +119,7 @@ describe('the daemon', () => {
     } as unknown as AutopilotSettings
     const timing = {...systemClock, sleep, random: () => 0}
     const queue = (...words: string[]): void => void queued.push(words.join(' '))
-    return new StubAutopilot({settings: all, database, state, timing, drivers: memoryDrivers(() => storage)})
+    return new StubAutopilot({settings: all, database, health, state, timing, drivers: memoryDrivers(() => storage)})
       .with(Outbox, {
         deliver: () => deliver(),
         queue: (event: string, name: string, text: string) => queue(event, name, text),
@@ -341,6 +345,20 @@ describe('the daemon', () => {
     await clock.tickAsync(4 * HOUR_MS)
     expect(queued).to.have.length(1)
     expect(queued[0]).to.match(/^backup_stale db the last backup is from 28 Jan, 00:00/)
+  })
+
+  it('writes the batched results of health checks when it is stopped, even while a run continues', async () => {
+    took = HOUR_MS
+    const running = daemon()
+    void running.run(stop.signal)
+    running.start('backup', [], stop.signal)._unsafeUnwrap()
+    await clock.tickAsync(0)
+    const result = {...monitored('service', 'db'), state: 'up', since: START, count: 0} as const
+    for (const checkedAt of [START, START + 1]) health.add([{...result, checkedAt}], checkedAt, {mayWait: true})
+    expect(health.checks('db', 10)).to.have.length(1)
+    stop.abort()
+    await clock.tickAsync(0)
+    expect(health.checks('db', 10)).to.have.length(2)
   })
 
   it('checks everything at once, then each service at a time of its own', async () => {

@@ -54,14 +54,9 @@ describe('the state database', () => {
       // A new result continues the history.
       const [nas] = known.slice(-1)
       database.transaction(() => health.add([{...nas!, state: 'up'}], nas!.checkedAt))
-      expect([...health.recentHours(0)].map(([name, hours]) => [name, hours.length])).to.deep.include.members([
-        ...[
-          ['dns', 3],
-          ['storage local on pve1', 3],
-          ['storage nas', 3],
-        ],
-      ])
-      expect([health.uptime(0).get('db'), health.uptime(0).get('storage nas')]).to.deep.equal([1, 0.25])
+      expect(health.hours('dns', 0)).to.have.length(3)
+      const uptime = health.uptime(0, nas!.checkedAt)
+      expect([uptime.get('db'), uptime.get('storage nas')]).to.deep.equal([1, 0.25])
       expect([health.hours('web', 0).length, health.responses('web', 0, 1).length]).to.deep.equal([2, 2])
       database.close()
     } finally {

@@ -1,15 +1,7 @@
 import {expect} from 'chai'
 import {lackText, roomOn} from '../../../src/autopilot/estimate/room.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {CHUNKINGS, chunkBytes, chunksOf, differentBytes, type Piece} from '../../../src/autopilot/estimate/chunks.js'
-import {
-  keptWhenFull,
-  needOf,
-  placesOf,
-  replacedByTimes,
-  storageFor,
-  type Version,
-} from '../../../src/autopilot/estimate/estimate.js'
+import {keptWhenFull, needOf, placesOf, storageUse, type Present} from '../../../src/autopilot/catalog/forecast.js'
 import {recommend} from '../../../src/autopilot/estimate/recommendation.js'
 import type {Retention} from '../../../src/domain/backup/retention.js'
 
@@ -18,34 +10,17 @@ const NOW = Date.UTC(2026, 0, 31, 3, 30)
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
 
-const every = (1 << CHUNKINGS) - 1
-const file = (...ids: readonly string[]): Piece[] => ids.map((id) => ({id, bytes: MIB, ends: every}))
-/** A version of files whose chunks are all 1 MiB. */
-const version = (place: number, ...ids: readonly string[]): Version => ({
-  ...{place, sizeBytes: ids.length * MIB, archiveBytes: ids.length * MIB},
-  chunks: chunksOf([file(...ids)], () => MIB),
-})
+const CLOCK = {intervalMs: DAY, now: NOW}
+
+/** Returns the receipts of nightly backups, from their sizes and the bytes that they added. */
+const nights = (...backups: readonly (readonly [sizeBytes: number, addedBytes?: number])[]) =>
+  backups.map(([sizeBytes, addedBytes], index) => ({
+    time: NOW - (backups.length - 1 - index) * DAY,
+    sizeBytes,
+    ...(addedBytes !== undefined && {addedBytes}),
+  }))
 
 describe('estimate of storage', () => {
-  it('stores equal chunks once, whichever file they are in', () => {
-    const chunks = chunksOf([file('a', 'b'), file('b', 'c', 'a')], () => MIB)
-    expect(chunkBytes(chunks) / MIB).to.be.closeTo(3, 0.01)
-    expect(
-      differentBytes(
-        chunks,
-        chunksOf([file('a')], () => MIB),
-        1,
-      ) / MIB,
-    ).to.be.closeTo(2, 0.01)
-  })
-
-  it('ends no chunk before 512 KiB, and each one after 8 MiB', () => {
-    const small = Array.from({length: 4}, (_, id) => ({id: String(id), bytes: MIB / 4, ends: every}))
-    expect(chunksOf([small], () => 1)[0]).to.have.property('size', 2)
-    const endless = Array.from({length: 20}, (_, id) => ({id: String(id), bytes: MIB, ends: 0}))
-    expect(chunksOf([endless], () => 1)[0]).to.have.property('size', 3)
-  })
-
   it('counts backups of the same day as those of several', () => {
     expect(placesOf([NOW, NOW + 5, NOW + DAY, NOW + 4 * DAY], DAY)).to.deep.equal([0, 1, 2, 5])
   })
@@ -60,37 +35,41 @@ describe('estimate of storage', () => {
     expect(kept([NOW], {})).to.have.length(366)
   })
 
-  it('adds up what is new, and what was replaced', () => {
-    // Each time, one chunk is replaced by another one, and one is added.
-    const need = needOf([version(0, 'a', 'b'), version(1, 'a', 'c', 'd'), version(2, 'a', 'c', 'e', 'f')])
-    const {archiveBytes, chunkBytes: stored} = storageFor(need, [0, 1, 2, 3])
-    expect(archiveBytes / MIB).to.be.closeTo(2 + 3 + 4 + 5, 0.01)
-    expect(stored / MIB).to.be.closeTo(5 + 3, 0.01)
-  })
-
-  it('knows nothing of changes from a single version', () => {
-    const {replaced, ...need} = needOf([version(3, 'a', 'b')])
-    expect(need).to.include({place: 3, archiveBytes: 2 * MIB, archiveGrowth: 0, chunkGrowth: 0})
-    expect(replaced(5)).to.equal(0)
-  })
-
-  it('knows whether the same data change again and again', () => {
-    const same = needOf([version(0, 'a', 'b', 'x'), version(1, 'a', 'b', 'y'), version(2, 'a', 'b', 'z')])
-    expect(same.replaced(2) / MIB).to.be.closeTo(1, 0.01)
-    const other = needOf([version(0, 'a', 'b', 'c'), version(1, 'x', 'b', 'c'), version(2, 'x', 'y', 'c')])
-    expect(other.replaced(2) / MIB).to.be.closeTo(2, 0.01)
-  })
-
-  it('uses the times of files, unless they were all copied there', () => {
-    const need = {chunkBytes: 100, chunkGrowth: 0}
-    const at = (days: number, sizeBytes = 10): {changedAt: number; sizeBytes: number} => ({
-      ...{changedAt: NOW - days * DAY, sizeBytes},
+  it('adds up the growth and the replaced data that earlier backups have recorded', () => {
+    const history = nights([200, 200], [300, 150], [400, 150])
+    const need = needOf(history, undefined, CLOCK)!
+    const options = {...CLOCK, retention: {last: 4}, timeZone: 'UTC'}
+    const times = history.map(({time}) => time)
+    expect(need.changes).to.equal('backups')
+    expect(storageUse(need, times, options)).to.deep.equal({
+      backups: {now: 3, full: 4},
+      archives: {nowBytes: 900, fullBytes: 1400},
+      chunks: {nowBytes: 500, fullBytes: 650},
     })
-    const replaced = replacedByTimes([at(0.5), at(1.5), ...Array.from({length: 8}, () => at(99))], need, {
-      ...{intervalMs: DAY, now: NOW},
+  })
+
+  it('does not expect a single import to happen every night', () => {
+    expect(needOf(nights([10, 10], [9000, 8990]), undefined, CLOCK)).to.include({archiveGrowth: 0, changes: 'assumed'})
+    const later = needOf(nights([10, 10], [9000, 8990], [9000, 0]), undefined, CLOCK)!
+    expect([later.chunkGrowth, later.replaced(30)]).to.deep.equal([0, 0])
+  })
+
+  it('takes the compression from the newest archive, unless it was measured', () => {
+    const history = [{time: NOW, sizeBytes: 100, storedBytes: 25}]
+    expect(needOf(history, {sizeBytes: 200}, CLOCK)).to.include({archiveBytes: 50, chunkBytes: 50})
+    const measured = {sizeBytes: 200, ratios: {archive: 0.5, chunks: 0.1}}
+    expect(needOf(history, measured, CLOCK)).to.include({archiveBytes: 100, chunkBytes: 20})
+    expect(needOf([], undefined, CLOCK)).to.equal(undefined)
+  })
+
+  it('uses the modification times of files, unless most files were just copied', () => {
+    const changed = (...daysAgo: readonly number[]): Present => ({
+      sizeBytes: daysAgo.length * 10,
+      files: daysAgo.map((days) => ({changedAt: NOW - days * DAY, sizeBytes: 10})),
     })
-    expect([1, 2, 3].map((distance) => replaced?.(distance))).to.deep.equal([10, 20, 20])
-    expect(replacedByTimes([at(0.1), at(0.2), at(9)], need, {intervalMs: DAY, now: NOW})).to.equal(undefined)
+    const {changes, replaced} = needOf([], changed(0.5, 1.5, 99, 99, 99), CLOCK)!
+    expect([changes, replaced(1), replaced(2), replaced(3)]).to.deep.equal(['times', 10, 20, 20])
+    expect(needOf([], changed(0.1, 0.2, 9), CLOCK)?.changes).to.equal('assumed')
   })
 
   it('recommends what saves much or fits on the disk', () => {

@@ -190,6 +190,15 @@ services:
     expect(await problems(`global:\n${drills.replaceAll(/^/gm, ' ')}`, services)).to.have.length(3)
   })
 
+  it('each destination has its own read_back, which needs a unit', async () => {
+    const text = 'backup: {root: /a, read_back: 25%, copies: [{name: b, root: /b, read_back: 0}, {name: c, root: /c}]}'
+    const {backup, copies} = (await load(text))._unsafeUnwrap()
+    const settings = [backup, ...copies.map((copy) => copy.backup)].map(({readBack}) => readBack)
+    expect(settings).to.deep.equal([{share: 0.25}, {share: 0}, undefined])
+    for (const value of ['25', 'often'])
+      expect((await problems(`backup: {read_back: ${value}}`)).join()).to.match(/backup\.read_back: .*25% or 50GB/)
+  })
+
   it('lets only one service update a guest', async () => {
     const update = 'update: {strategy: apt}'
     const text = `services:

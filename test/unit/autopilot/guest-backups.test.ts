@@ -47,6 +47,8 @@ function receipt(id: string): Receipt {
   return {id, run: RUN, time: 0, sizeBytes: 10}
 }
 
+const GONE: Receipt = {...receipt('nas:backup/gone'), run: '20260130-033000-abcd'}
+
 interface Scenario {
   readonly permissions?: object
   readonly definition?: object
@@ -136,7 +138,7 @@ describe('a Proxmox storage', () => {
       const {destination, store, vzdump} = await setUp({permissions})
       await store()
       expect(vzdump.firstCall.args[1]).not.to.have.property('remove')
-      expect((await destination.list({known: []}))._unsafeUnwrap().prunesItself).to.equal(true)
+      expect((await destination.list({known: [GONE]}))._unsafeUnwrap().prunesItself).to.equal(true)
     }
   })
 
@@ -149,7 +151,7 @@ describe('a Proxmox storage', () => {
   ] as const) {
     it(`says that a storage with ${JSON.stringify(definition)} ${prunesItself ? 'prunes' : 'keeps'} backups`, async () => {
       const {destination} = await setUp({definition})
-      expect((await destination.list({known: []}))._unsafeUnwrap().prunesItself).to.equal(prunesItself)
+      expect((await destination.list({known: [GONE]}))._unsafeUnwrap().prunesItself).to.equal(prunesItself)
     })
   }
 

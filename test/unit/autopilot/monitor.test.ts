@@ -116,7 +116,7 @@ describe('monitoring', () => {
       /^internet connection service_down: .*\nAffected: s0.example.org, .* and 190 more$/,
     )
     expect(lab.reported[1]).to.match(/^internet connection service_recovered: was down for 2m/)
-    expect(lab.health.uptime(0).get('s0.example.org')).to.equal(1)
+    expect(lab.health.uptime(0, 0).get('s0.example.org')).to.equal(1)
   })
 
   it('finds out that the connection was lost while services were checked', async () => {

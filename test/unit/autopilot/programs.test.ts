@@ -54,8 +54,8 @@ describe('programs', () => {
   })
 
   describe('that make no progress are ended', () => {
-    const run = async (patienceMs: number, command: string, ...args: string[]) =>
-      (await new Programs(process.env).run({command, args, patienceMs})).match(
+    const run = async (stallMs: number, command: string, ...args: string[]) =>
+      (await new Programs(process.env).run({command, args, stallMs})).match(
         (text) => text,
         ({kind, message}) => `${kind}: ${message}`,
       )

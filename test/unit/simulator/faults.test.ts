@@ -25,7 +25,7 @@ function start() {
   return {world, ground, faults: new Faults(ground)}
 }
 
-const get = (path: string, via = 'pve1') => ({method: 'GET', path: `/api2/json${path}`, via})
+const get = (path: string, via = 'pve1') => ({method: 'GET', path: `/api2/json${path}`, query: '', via})
 
 async function refusal(adding: Promise<unknown>): Promise<FaultError['kind'] | undefined> {
   return adding.then(

@@ -2,6 +2,7 @@ import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Hold} from '../records.js'
 import {type Comparison, type IndexedBackup, isGone, type Loss} from './compare.js'
 import {shortHash} from './paths.js'
+import type {Selection} from './selection.js'
 import {tallyTrees} from './trees.js'
 import {holdOn} from './wording.js'
 
@@ -42,27 +43,33 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
 
   const latest = previous && unexplained.get(previous.run)
   const edited = new Set(history.edited)
-  const losses = latest?.losses.filter((loss) => isGone(loss) || !edited.has(shortHash(loss.file.path))) ?? []
-  const edits = losses.filter((loss) => !isGone(loss))
+  const losses = latest?.losses.filter(
+    (loss) => isGone(loss) || edited.size === 0 || !edited.has(shortHash(loss.file.path)),
+  )
+  const edits = losses?.filter((loss) => !isGone(loss))
+  const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
   // An older baseline may expire before a loss that begins now has added up, so it does not count as protection.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
-  const uncovered = losses.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
+  const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
   // Without its file list, the previous backup is kept so that the comparison can be repeated.
-  const isNeeded = latest === undefined || maySlowLossBegin(latest.earlier, uncovered, MIN_EDITS - editStreak)
+  const isNeeded =
+    latest === undefined ||
+    uncovered === undefined ||
+    maySlowLossBegin(latest.earlier, uncovered, MIN_EDITS - editStreak)
   const hasSlot = kept.length < MAX_BASELINES || young.length === 0
   if (previous !== undefined && isNeeded && hasSlot && !kept.some(({run}) => run === previous.run)) {
     kept.push({...holdOn(previous), lost: latest?.losses.length ?? 0, grewAt: now})
   }
 
-  const newEdits = edits.slice(0, MAX_REMEMBERED_EDITS).map(({file}) => shortHash(file.path))
+  const newEdits = (edits?.take(MAX_REMEMBERED_EDITS) ?? []).map(({file}) => shortHash(file.path))
   return {
     baselines: kept.map((baseline) => holdOn(baseline)),
     progress: kept.map(({run, lost, grewAt}) => ({run, lost, grewAt})),
     edited: [...newEdits, ...edited].slice(0, MAX_REMEMBERED_EDITS),
-    editStreak: edits.length > 0 || latest === undefined ? editStreak + edits.length : 0,
+    editStreak: editCount > 0 || latest === undefined ? editStreak + editCount : 0,
   }
 }
 
@@ -84,7 +91,7 @@ export function continuedBaseline(
 }
 
 /** True if some tree loses files fast enough to reach a large share before the baseline expires: about 1 % per backup. */
-function maySlowLossBegin(previous: IndexedBackup, losses: readonly Loss[], minEdits: number): boolean {
+function maySlowLossBegin(previous: IndexedBackup, losses: Selection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false
   return tallyTrees(previous.files.values(), losses, new Set()).some(({total, lost, gone}) => {
     if (lost === 0 || lost * 100 < total) return false

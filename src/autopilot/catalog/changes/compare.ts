@@ -1,5 +1,7 @@
 import type {FileEntry, Hold} from '../records.js'
+import type {FileTable} from './file-table.js'
 import {nameOf, withoutSuffix} from './paths.js'
+import type {Selection} from './selection.js'
 
 /** A file that shrinks below this share of its size has lost its contents. Vacuuming a database leaves more. */
 const TRUNCATED_SHARE = 0.25
@@ -8,33 +10,24 @@ const MIN_TRUNCATED_BYTES = 1024
 /** The name of a rotated file, such as `access.log.2.gz`, passes to another file of any size. */
 export const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
 
-/** The regular files and hard links of a backup, by path. */
-export type FileIndex = ReadonlyMap<string, FileEntry>
-
 export interface IndexedBackup extends Hold {
-  readonly files: FileIndex
+  readonly files: FileTable
 }
+
+const KINDS = ['corrupted', 'deleted', 'overwritten', 'truncated'] as const
 
 /** A version of a file that an earlier backup has and the new backup lacks. */
 export interface Loss {
   readonly file: FileEntry
   /** `corrupted`: the contents changed, but the size and the modification time did not. */
-  readonly kind: 'corrupted' | 'deleted' | 'overwritten' | 'truncated'
+  readonly kind: (typeof KINDS)[number]
 }
 
 export interface Comparison {
   readonly earlier: IndexedBackup
-  readonly losses: readonly Loss[]
+  readonly losses: Selection<Loss>
   /** Files with a new path or new contents. */
-  readonly arrivals: readonly FileEntry[]
-}
-
-export function indexed({run, time}: Hold, entries: readonly FileEntry[]): IndexedBackup {
-  const files = new Map<string, FileEntry>()
-  for (const entry of entries) {
-    if (entry.type === 'file' || entry.type === 'link') files.set(entry.path, entry)
-  }
-  return {run, time, files}
+  readonly arrivals: Selection<FileEntry>
 }
 
 /** An empty file has nothing to lose, and the contents of a hard link are listed under another name. */
@@ -56,45 +49,77 @@ export function contains(backup: IndexedBackup, file: FileEntry): boolean {
  * Lists the files of `earlier` whose contents are not in `current`. A moved file is not lost.
  * @param modified the paths with changed contents, for lists without checksums; by default, size and modification time decide
  */
-export function compare(earlier: IndexedBackup, current: IndexedBackup, modified?: ReadonlySet<string>): Comparison {
+export function compare(
+  earlier: IndexedBackup,
+  current: IndexedBackup,
+  modified?: Pick<ReadonlySet<string>, 'has'>,
+): Comparison {
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
     if (before === undefined || after === undefined) return false
     if (after.type === 'link') return true
     if (modified === undefined || haveChecksums(before, after)) return isSame(before, after)
     return !modified.has(before.path) && before.sizeBytes === after.sizeBytes
   }
-  const departures = [...earlier.files.values()].filter(
-    (file) => hasContents(file) && !isKept(file, current.files.get(file.path)),
+  const departures = earlier.files.changedFrom(
+    current.files,
+    modified,
+    (file, after) => hasContents(file) && !isKept(file, after),
   )
-  const arrivals = [...current.files.values()].filter(
-    (file) => hasContents(file) && !isKept(earlier.files.get(file.path), file),
+  const arrivals = current.files.changedFrom(
+    earlier.files,
+    modified,
+    (file, before) => hasContents(file) && !isKept(before, file),
   )
-  const losses = withoutMoved(departures, arrivals, earlier).map((file) => ({
-    file,
-    kind: kindOfLoss(file, earlier, current),
-  }))
+  const lost = withoutMoved(departures, arrivals, earlier)
+  const kinds = new Uint8Array(earlier.files.store.rowCount)
+  for (const {file, row} of lost.map((file, row) => ({file, row})))
+    kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
+  const losses = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
   return {earlier, losses, arrivals}
 }
 
-function withoutMoved(departures: FileEntry[], arrivals: FileEntry[], earlier: IndexedBackup): FileEntry[] {
-  const useChecksums = [...departures, ...arrivals].every((file) => file.sha256 !== undefined)
+function withoutMoved(
+  departures: Selection<FileEntry>,
+  arrivals: Selection<FileEntry>,
+  earlier: IndexedBackup,
+): Selection<FileEntry> {
+  if (departures.length === 0 || arrivals.length === 0) return departures
+  const useChecksums = [departures, arrivals].every((files) => files.every((file) => file.sha256 !== undefined))
   // People keep the file type when they rename a file. Ransomware replaces it with its own.
-  const keyOf = ({modifiedAt, path, sha256, sizeBytes}: FileEntry) =>
-    useChecksums ? sha256 : `${sizeBytes} ${modifiedAt} ${typeOf(path)}`
+  const keyOf = (file: FileEntry) =>
+    useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
   // Ransomware may keep the size and the time when it overwrites x.jpg or replaces it with x.jpg.locked.
   const mayBeEncrypted = (file: FileEntry): boolean => {
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  const unclaimed = new Map<string | undefined, number>()
+  // Few arrivals are moved files. The filter keeps most of the others out of the map, which is large if all files have changed.
+  const mayHaveDeparted = bloomFilter(departures, keyOf)
+  const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
-    if (useChecksums || !mayBeEncrypted(file)) unclaimed.set(keyOf(file), (unclaimed.get(keyOf(file)) ?? 0) + 1)
+    const key = keyOf(file)
+    if (mayHaveDeparted(key) && (useChecksums || !mayBeEncrypted(file)))
+      unclaimed.set(key, (unclaimed.get(key) ?? 0) + 1)
   }
   return departures.filter((file) => {
-    const count = unclaimed.get(keyOf(file)) ?? 0
-    if (count > 0) unclaimed.set(keyOf(file), count - 1)
+    const key = keyOf(file)
+    const count = unclaimed.get(key) ?? 0
+    if (count > 0) unclaimed.set(key, count - 1)
     return count === 0
   })
+}
+
+/** Returns a test that is true for the keys of these files, and for about one in eight other keys. */
+function bloomFilter(files: Selection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
+  const slots = new Uint8Array(files.length * 8)
+  function slotOf(key: string): number {
+    let hash = 0
+    for (let index = 0; index < key.length; index++) hash = Math.imul(hash ^ key.codePointAt(index)!, 16_777_619)
+    return (hash >>> 1) % slots.length
+  }
+
+  for (const file of files) slots[slotOf(keyOf(file))] = 1
+  return (key) => slots[slotOf(key)] === 1
 }
 
 /** Returns the extension of a file, without the number of a rotated log. */

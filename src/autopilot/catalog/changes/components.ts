@@ -24,7 +24,7 @@ export function pathsOf({name, paths}: Component): readonly string[] {
   return paths ?? [name]
 }
 
-export function withCounts(component: Component, entries: readonly FileEntry[]): Component {
+export function withCounts(component: Component, entries: Iterable<FileEntry>): Component {
   if (component.leftOut !== undefined) return component
   const paths = pathsOf(component)
   let files = 0
@@ -152,7 +152,7 @@ function hasLostMost(component: Component, {earlier, losses}: Comparison): boole
   const paths = pathsOf(component)
   const deleted = losses.filter(({file, kind}) => kind === 'deleted' && isWithinAny(file.path, paths)).length
   if (deleted === 0) return false
-  const files = [...earlier.files.values()].filter((file) => hasContents(file) && isWithinAny(file.path, paths))
+  const files = earlier.files.filter((file) => hasContents(file) && isWithinAny(file.path, paths))
   return deleted * 2 > files.length
 }
 

@@ -1,8 +1,9 @@
 import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../programs/compose-project.js'
-import type {FindingDraft, Hold} from '../records.js'
+import type {FileEntry, FindingDraft, Hold} from '../records.js'
 import {type Comparison, contains, hasContents, isGone, type Loss} from './compare.js'
 import {commonTree, parentOf, withoutNumbers} from './paths.js'
+import type {Selection} from './selection.js'
 import {damagedTrees, tallyTrees} from './trees.js'
 import {vitalLosses} from './vital.js'
 import {holdOn, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
@@ -33,9 +34,10 @@ export function unexplainedLosses(
   const isHeld = ({file}: Loss) =>
     held.some(({tree, backups}) => isWithin(file.path, tree) && backups.some((backup) => contains(backup, file)))
   const losses = comparison.losses.filter(
-    (loss) => loss.kind !== 'corrupted' && !isIgnored(loss.file.path, comparison.earlier) && !isRoutine(loss),
+    (loss) =>
+      loss.kind !== 'corrupted' && !isIgnored(loss.file.path, comparison.earlier) && !isRoutine(loss) && !isHeld(loss),
   )
-  return {...comparison, losses: losses.filter((loss) => !isHeld(loss))}
+  return {...comparison, losses}
 }
 
 /**
@@ -99,11 +101,11 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const unexplained = unexplainedLosses(comparison, findings, context)
   if (unexplained.losses.length === 0) return []
   const {earlier} = comparison
+  const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
+  const all = earlier.files.filter(isJudged)
   // Files whose loss is explained must not dilute the loss of the others.
-  const explained = new Set(comparison.losses.map(({file}) => file))
-  for (const {file} of unexplained.losses) explained.delete(file)
-  const all = [...earlier.files.values()].filter((file) => hasContents(file) && !context.isIgnored(file.path, earlier))
-  const files = all.filter((file) => !explained.has(file))
+  const explained = comparison.losses.without(unexplained.losses)
+  const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, vitalLosses(unexplained, all, context.roots)))
 }
 
@@ -117,8 +119,9 @@ function isOneOfMany(tree: string, {earlier, arrivals}: Comparison, findings: re
   const siblings = reported.filter((path) => parentOf(path) === parent)
   if (siblings.length > 1 || siblings.some((path) => withoutNumbers(path) === series)) return true
 
-  const newDirectories = new Set(arrivals.map(({path}) => parentOf(path)))
-  for (const path of earlier.files.keys()) newDirectories.delete(parentOf(path))
+  const newDirectories = new Set<string>()
+  for (const {path} of arrivals) newDirectories.add(parentOf(path))
+  for (const {path} of earlier.files.values()) newDirectories.delete(parentOf(path))
   return [...newDirectories].some((path) => parentOf(path) === parent && withoutNumbers(path) === series)
 }
 
@@ -157,13 +160,13 @@ function recounted(finding: FindingDraft, context: FileContext): FindingDraft {
   return {...finding, message, nextStep, holds: [holdOn(earlier), ...holds.filter(({run}) => run !== earlier.run)]}
 }
 
-function lossesIn(tree: string, {losses, earlier}: Comparison, {isIgnored}: FileContext): Loss[] {
+function lossesIn(tree: string, {losses, earlier}: Comparison, {isIgnored}: FileContext): Selection<Loss> {
   return losses.filter(({file}) => isWithin(file.path, tree) && !isIgnored(file.path, earlier))
 }
 
 function lossFinding(tree: string, comparison: Comparison, context: FileContext): FindingDraft {
   const {earlier} = comparison
-  const total = [...earlier.files.values()].filter((file) => hasContents(file) && isWithin(file.path, tree)).length
+  const total = earlier.files.filter((file) => hasContents(file) && isWithin(file.path, tree)).length
   return {
     kind: 'files-lost',
     subject: subjectSince(tree, earlier),
@@ -174,9 +177,9 @@ function lossFinding(tree: string, comparison: Comparison, context: FileContext)
   }
 }
 
-function lossMessage(tree: string, losses: readonly Loss[], total: number): string {
+function lossMessage(tree: string, losses: Selection<Loss>, total: number): string {
   const deleted = losses.filter(({kind}) => kind === 'deleted').length
-  const example = losses.find((loss) => isGone(loss)) ?? losses[0]
+  const example = losses.find((loss) => isGone(loss)) ?? losses.take(1)[0]
   if (example === undefined || example.file.path === tree) {
     return `${quoted(tree)} ${deleted > 0 ? 'was deleted' : 'lost most of its contents'}`
   }

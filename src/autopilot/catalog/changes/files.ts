@@ -7,6 +7,7 @@ import {componentOf, pathsOf} from './components.js'
 import {type FileContext, unexplainedLosses, withCorruption, withLosses} from './file-findings.js'
 import {isWithinAny, shortHash, withoutSuffix} from './paths.js'
 import {grouping, learn, type ReportedTree, type Turnover, unlearn} from './routine.js'
+import type {Selection} from './selection.js'
 import {isOpen, pathOfSubject, unchanged} from './wording.js'
 
 const MAX_REPORTED_TREES = 20
@@ -51,21 +52,25 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
 
   // Restoring files overwrites their damaged versions, which is not another loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
-  const restoredPaths = new Set(restored.map(({path}) => path))
-  const isRestoring = ({file}: Loss) => restoredPaths.has(file.path) || restoredPaths.has(withoutSuffix(file.path))
+  const restoredPaths = new Set<string>()
+  for (const files of restored) for (const {path} of files) restoredPaths.add(path)
+  const isRestoring = ({file}: Loss) =>
+    restoredPaths.size > 0 && (restoredPaths.has(file.path) || restoredPaths.has(withoutSuffix(file.path)))
   const context = fileContext({...input, isRoutine: (loss) => isRestoring(loss) || input.isRoutine(loss)}, accepted)
 
   const rewritten = new Set(history.rewritten)
-  const ordinary = latest && withRewrites(latest, rewritten)
+  const ordinary = latest && withRewrites(latest, new Set(rewritten))
   const comparisons = referenceBackups(input).flatMap(
     (hold) => (hold.run === previous?.run ? ordinary : comparisonWith(hold)) ?? [],
   )
   let findings = withLosses(open, comparisons, context)
 
-  const corrupted = (latest?.losses ?? [])
-    .filter(({kind, file}) => kind === 'corrupted' && !input.isVolatile(file.path) && !restoredPaths.has(file.path))
-    .map(({file}) => file.path)
-    .filter((path) => !rewritten.has(shortHash(path)))
+  const isCorrupted = ({kind, file}: Loss) =>
+    kind === 'corrupted' &&
+    !input.isVolatile(file.path) &&
+    !restoredPaths.has(file.path) &&
+    !rewritten.has(shortHash(file.path))
+  const corrupted = Array.from(latest?.losses.filter(isCorrupted) ?? [], ({file}) => file.path)
   if (previous !== undefined) findings = withCorruption(findings, corrupted, previous, context)
   for (const path of corrupted.slice(0, MAX_REWRITTEN_FILES)) rewritten.add(shortHash(path))
   if (rewritten.size > 0) for (const path of restoredPaths) rewritten.delete(shortHash(path))
@@ -101,8 +106,11 @@ export function isAboutFiles({kind}: FindingDraft): boolean {
 
 /** Counts a repeated change without a new modification time as an ordinary edit, which is reported if it affects many files. */
 function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
+  if (rewritten.size === 0) return comparison
   const losses = comparison.losses.map((loss): Loss =>
-    loss.kind === 'corrupted' && rewritten.has(shortHash(loss.file.path)) ? {...loss, kind: 'overwritten'} : loss,
+    loss.kind === 'corrupted' && rewritten.has(shortHash(loss.file.path))
+      ? {file: loss.file, kind: 'overwritten'}
+      : loss,
   )
   return {...comparison, losses}
 }
@@ -166,17 +174,17 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
     losses.some(({file}) => isWithin(file.path, tree) && !input.isVolatile(file.path))
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
-  if (heldFiles(finding, input).every(({sha256}) => sha256 !== undefined)) return true
+  if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
   // Without checksums, an overwritten file with its old size and time looks intact. Only a visible return counts.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }
 
-function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): FileEntry[] {
+function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): Selection<FileEntry>[] {
   const tree = pathOfSubject(subject)
   return holds
-    .flatMap((hold) => [...(comparisonWith(hold)?.earlier.files.values() ?? [])])
-    .filter((file) => hasContents(file) && isWithin(file.path, tree))
+    .flatMap((hold) => comparisonWith(hold) ?? [])
+    .map(({earlier}) => earlier.files.filter((file) => hasContents(file) && isWithin(file.path, tree)))
 }
 
 function withReportedTrees(
@@ -189,11 +197,12 @@ function withReportedTrees(
     const path = pathOfSubject(subject)
     const comparison = hold && comparisonWith(hold)
     if (kind !== 'files-lost' || comparison === undefined || trees.some((tree) => tree.path === path)) continue
-    const deleted = new Set(comparison.losses.filter((loss) => loss.kind === 'deleted').map(({file}) => file))
-    const survivors = [...comparison.earlier.files.values()].filter(
-      (file) => isWithin(file.path, path) && !deleted.has(file),
-    )
-    trees.push({path, stableUntil: survivors.reduce((max, {modifiedAt = 0}) => Math.max(max, modifiedAt), 0)})
+    const deleted = comparison.losses.filter((loss) => loss.kind === 'deleted')
+    let stableUntil = 0
+    for (const file of comparison.earlier.files.values().without(deleted)) {
+      if (isWithin(file.path, path)) stableUntil = Math.max(stableUntil, file.modifiedAt ?? 0)
+    }
+    trees.push({path, stableUntil})
   }
   return trees.slice(-MAX_REPORTED_TREES)
 }

@@ -57,8 +57,9 @@ const JOURNAL = /-(?:journal|shm|wal)$/
  * @param patterns absolute paths, or names that match at any depth; `*` and `?` match within one name
  * @param previous tags count only if the previous backup had them, so that a new tag cannot hide a loss
  */
-export function volatileTest(patterns: readonly string[], previous: readonly FileEntry[]): (path: string) => boolean {
-  const tagged = new Set(previous.filter(({path}) => path.endsWith('/CACHEDIR.TAG')).map(({path}) => parentOf(path)))
+export function volatileTest(patterns: readonly string[], previous: Iterable<FileEntry>): (path: string) => boolean {
+  const tagged = new Set<string>()
+  for (const {path} of previous) if (path.endsWith('/CACHEDIR.TAG')) tagged.add(parentOf(path))
   const tagLengths = new Set([...tagged].map((path) => path.length))
   const isTagged = memoized((directory) => {
     for (let end = directory.length; end > 0; end = directory.lastIndexOf('/', end - 1)) {
@@ -70,7 +71,7 @@ export function volatileTest(patterns: readonly string[], previous: readonly Fil
   return (path) =>
     JOURNAL.test(path) ||
     tagged.has(path) ||
-    isTagged(parentOf(path)) ||
+    (tagged.size > 0 && isTagged(parentOf(path))) ||
     expressions.some((expression) => expression.test(path))
 }
 

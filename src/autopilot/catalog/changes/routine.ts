@@ -38,9 +38,20 @@ export type Grouping = (file: FileEntry, isGone: boolean) => string[]
 export function grouping(reported: readonly ReportedTree[]): Grouping {
   const seriesOf = memoized(withoutNumbers)
   const hashOf = memoized(shortHash)
+  const groupsOfSeries = memoized((series) => ({
+    gone: shortHash(`gone ${series}`),
+    overwritten: shortHash(`overwritten ${series}`),
+  }))
+  // Lists are ordered by directory, so most files have the same groups as the one before.
+  let last: {directory: string; extension: string; groups: ReturnType<typeof groupsOfSeries>} | undefined
   return ({path, modifiedAt = 0}, gone) => {
-    const extension = /\.[^.]{1,8}$/.exec(nameOf(path))?.[0].replaceAll(/\d+/g, '#') ?? ''
-    const groups = [hashOf(`${gone ? 'gone' : 'overwritten'} ${seriesOf(parentOf(path))}/${extension}`)]
+    const directory = parentOf(path)
+    const extension = /\.[^.]{1,8}$/.exec(nameOf(path))?.[0] ?? ''
+    if (last?.directory !== directory || last.extension !== extension) {
+      const series = `${seriesOf(directory)}/${extension.replaceAll(/\d+/g, '#')}`
+      last = {directory, extension, groups: groupsOfSeries(series)}
+    }
+    const groups = [gone ? last.groups.gone : last.groups.overwritten]
     for (const tree of gone ? reported : []) {
       if (modifiedAt > tree.stableUntil && isWithin(path, tree.path)) groups.push(hashOf(`tree ${tree.path}`))
     }
@@ -55,15 +66,17 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  const counts = countLosses(latest?.losses ?? [], groupsOf)
-  const sizes = countFiles(latest, groupsOf, new Set(turnovers.map(({group}) => group)))
-  for (const {group, lost, burst, peak} of turnovers) {
+  // Counting takes a pass over all files, which is wasted on groups that cannot be routine.
+  const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
+  const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
+  const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
+  for (const {group, lost, burst, peak} of candidates) {
     const isUsual = (counts.get(group) ?? 0) <= Math.ceil(burst) * MAX_BURST_FACTOR
     if (isUsual && lost >= Math.max(peak, sizes.get(group) ?? 0) * ROUTINE_TURNOVER) routine.add(group)
   }
   const rotated = rotatedSeries(latest)
   return (loss) =>
-    (loss.kind === 'overwritten' && rotated.has(loss.file.path.replace(ROTATED, ''))) ||
+    (loss.kind === 'overwritten' && rotated.size > 0 && rotated.has(loss.file.path.replace(ROTATED, ''))) ||
     (routine.size > 0 && groupsOf(loss.file, isGone(loss)).some((group) => routine.has(group)))
 }
 
@@ -114,13 +127,16 @@ export function learn(
 export function unlearn(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,
-  restored: readonly FileEntry[],
+  restored: readonly Iterable<FileEntry>[],
 ): Turnover[] {
-  const groups = new Set(restored.flatMap((file) => [...groupsOf(file, true), ...groupsOf(file, false)]))
+  const groups = new Set<string>()
+  for (const files of restored) {
+    for (const file of files) for (const group of [...groupsOf(file, true), ...groupsOf(file, false)]) groups.add(group)
+  }
   return turnovers.filter(({group}) => !groups.has(group))
 }
 
-function countLosses(losses: readonly Loss[], groupsOf: Grouping): Map<string, number> {
+function countLosses(losses: Iterable<Loss>, groupsOf: Grouping): Map<string, number> {
   const counts = new Map<string, number>()
   for (const loss of losses) {
     for (const group of groupsOf(loss.file, isGone(loss))) counts.set(group, (counts.get(group) ?? 0) + 1)

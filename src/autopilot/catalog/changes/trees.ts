@@ -33,7 +33,7 @@ export interface Tree extends Tally {
  * @param vital paths that are reported however few files they have
  * @returns children before their parents; the last tree is the root
  */
-export function tallyTrees(files: Iterable<FileEntry>, losses: readonly Loss[], vital: ReadonlySet<string>): Tree[] {
+export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, vital: ReadonlySet<string>): Tree[] {
   const root = emptyTree('', undefined)
   const trees = [root]
   const treeAt = memoized((path) => {

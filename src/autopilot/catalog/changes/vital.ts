@@ -2,6 +2,7 @@ import {isWithin} from '../../programs/compose-project.js'
 import type {FileEntry} from '../records.js'
 import {type Comparison, isGone} from './compare.js'
 import {nameOf, withoutNumbers} from './paths.js'
+import type {Selection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
@@ -16,23 +17,30 @@ const MAX_SMALL_COMPONENT_FILES = 10
  */
 export function vitalLosses(
   {losses, arrivals}: Comparison,
-  files: readonly FileEntry[],
+  files: Selection<FileEntry>,
   roots: readonly string[],
 ): Set<string> {
   const vital = new Set<string>()
   if (!losses.some((loss) => isGone(loss))) return vital
-  const isReplaced = replacementTest(arrivals)
-  const gone = losses.filter((loss) => isGone(loss) && !isReplaced(loss.file)).map(({file}) => file)
+  // Only a few files can be vital, and looking for their replacements is expensive.
+  const smallRoots = roots
+    .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
+    .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)
+  const candidates = losses
+    .filter(
+      (loss) => isGone(loss) && (isDatabase(loss.file) || smallRoots.some(({root}) => isWithin(loss.file.path, root))),
+    )
+    .map(({file}) => file)
+  const gone = withoutReplaced([...candidates], arrivals)
 
-  const largestDatabase = files.reduce((max, file) => (isDatabase(file) ? Math.max(max, sizeOf(file)) : max), 0)
+  let largestDatabase = 0
+  for (const file of files) if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
   for (const file of gone) {
     if (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase) vital.add(file.path)
   }
-  for (const root of roots) {
+  for (const {root, all} of smallRoots) {
     const goneHere = gone.filter(({path}) => isWithin(path, root))
-    const all = goneHere.length === 0 ? [] : files.filter(({path}) => isWithin(path, root))
-    if (all.length > MAX_SMALL_COMPONENT_FILES) continue
-    const bytes = all.reduce((sum, file) => sum + sizeOf(file), 0)
+    const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
     const mainFile = goneHere.find((file) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
     if (goneHere.length * 2 > all.length) vital.add(root)
     else if (mainFile !== undefined) vital.add(mainFile.path)
@@ -41,13 +49,15 @@ export function vitalLosses(
 }
 
 /** A dated dump is replaced if a file of a similar size arrives whose name differs only in its numbers. */
-function replacementTest(arrivals: readonly FileEntry[]): (file: FileEntry) => boolean {
-  const largest = new Map<string, number>()
+function withoutReplaced(gone: readonly FileEntry[], arrivals: Iterable<FileEntry>): FileEntry[] {
+  if (gone.length === 0) return []
+  const largest = new Map(gone.map((file) => [withoutNumbers(file.path), -1]))
   for (const file of arrivals) {
     const series = withoutNumbers(file.path)
-    largest.set(series, Math.max(largest.get(series) ?? 0, sizeOf(file)))
+    const size = largest.get(series)
+    if (size !== undefined) largest.set(series, Math.max(size, sizeOf(file)))
   }
-  return (file) => (largest.get(withoutNumbers(file.path)) ?? -1) * 2 >= sizeOf(file)
+  return gone.filter((file) => largest.get(withoutNumbers(file.path))! * 2 < sizeOf(file))
 }
 
 function isDatabase(file: FileEntry): boolean {

@@ -20,9 +20,11 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {AutopilotCommand} from '../command.js'
 import {programFor} from '../deploy/place.js'
+import {reportSpace} from '../findings.js'
 import {hasSystemd} from '../install.js'
 import {isSimulated, simulatedHosts} from '../simulation.js'
 import {sendTestMessage} from '../test-message.js'
+import {capacityLine} from './backend.js'
 import type {Given, Topic} from './choices.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {spaceFor, type Surroundings} from './space.js'
@@ -84,6 +86,19 @@ export abstract class InitCommand extends AutopilotCommand {
       )
   }
 
+  /** Says whether the backups of files will fit, or how many files would. */
+  protected async reportFileSpace(settings: AutopilotSettings): Promise<void> {
+    if (settings.backup.root === undefined) return
+    const services = settings.services.filter((service) => service.backup && !isInCluster(service))
+    this.progress.start('estimate what the backups of files need')
+    const estimates = services.length === 0 ? undefined : (await this.openWith(settings, 'read')).part(StorageEstimates)
+    const {destinations = []} = (await estimates?.all(services, {signal: this.signal, isQuick: true})) ?? {}
+    this.progress.stop()
+    const isKnown = destinations.some(({neededBytes}) => neededBytes !== undefined)
+    const lines = isKnown ? await reportSpace(this, destinations) : [await capacityLine(settings, this.runtime.now())]
+    for (const line of lines) if (line !== undefined) this.note(line)
+  }
+
   /** Finds the services on hosts for `--host`. */
   protected async onHosts(file: string, hosts: readonly string[]): Promise<readonly FoundService[]> {
     const place = {file, uid: this.environment.uid}
@@ -133,7 +148,7 @@ export abstract class InitCommand extends AutopilotCommand {
     return isSimulated(context.unwrapOr(undefined), this.environment, file)
   }
 
-  private get programs(): Programs {
+  protected get programs(): Programs {
     return new Programs(programEnvironment(this.runtime.env), this.signal)
   }
 
@@ -170,6 +185,7 @@ export abstract class InitCommand extends AutopilotCommand {
     for (const name of needed)
       await this.warning(`${name} was deleted from the cluster, but other settings in ${file} need it, e.g. depends_on`)
     this.write(file, text)
+    await this.reportFileSpace(await this.unwrap(this.load({file})))
     if (settings.guests === undefined && changes.added.length > 0)
       this.note(`to include new guests without this command, add to ${file}: guests: all`)
     if (!hasGuests && (await currentContext(this.environment, context)) !== undefined)

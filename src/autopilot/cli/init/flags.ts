@@ -9,6 +9,15 @@ export const answerFlags = {
   ),
   storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
   root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
+  backend: Flags.option({
+    description:
+      'How to store file backups: in a restic repository, which stores only changes, or as one full archive per backup (files). Default: restic if it is installed.',
+    options: ['restic', 'files'] as const,
+  })(),
+  'install-restic': Flags.boolean({
+    description:
+      'Install restic with the package manager of this machine if it is missing. --yes alone never does that.',
+  }),
   notify: Flags.option({
     description: 'How to receive alerts: on your phone with the ntfy app, or by email.',
     options: ['phone', 'mail'] as const,

@@ -28,7 +28,7 @@ function keepFresh(): void {
   }
 
   const events = new EventSource('/api/v1/events')
-  for (const event of ['run', 'service']) events.addEventListener(event, renewSoon)
+  for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, renewSoon)
   // Updates the page after each connection, as changes may have been missed before.
   events.addEventListener('open', renewSoon)
   document.addEventListener('visibilitychange', renewSoon)

@@ -1,59 +1,23 @@
+import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
+import type {Folder} from '../../browse/folders.js'
 import type {Backup} from '../../catalog/selection.js'
 import {pathOf} from './action.js'
 import {Page} from './layout.js'
 import type {PageClock} from './parts.js'
 
-interface StoredFile {
-  /** Absolute path in the backup. */
-  readonly path: string
-  readonly type: string
-  readonly sizeBytes?: number
-}
-
-interface Entry {
-  readonly name: string
-  readonly isFolder: boolean
-  readonly sizeBytes: number
-}
-
 interface FilesProps {
   readonly service: string
   readonly backup: Pick<Backup, 'id' | 'time'>
-  readonly files: readonly StoredFile[]
+  readonly folder: Folder
   readonly clock: PageClock
-  /** The folder that is shown; by default the first one that has more than another folder. */
-  readonly folder?: string | undefined
 }
 
 const MOST_SHOWN = 1000
 
-/** Returns what is in a folder: folders first, with the size of everything in them. */
-export function entriesOf(files: readonly StoredFile[], folder: string): readonly Entry[] {
-  const start = folder === '/' ? '/' : `${folder}/`
-  const entries = new Map<string, Entry>()
-  for (const {path, sizeBytes = 0, type} of files) {
-    if (!path.startsWith(start) || path === start) continue
-    const [name = '', ...below] = path.slice(start.length).split('/')
-    const known = entries.get(name)
-    const isFolder = below.length > 0 || type === 'directory' || known?.isFolder === true
-    entries.set(name, {name, isFolder, sizeBytes: sizeBytes + (known?.sizeBytes ?? 0)})
-  }
-
-  return [...entries.values()].sort(
-    (a, b) => Number(b.isFolder) - Number(a.isFolder) || a.name.localeCompare(b.name, 'en', {numeric: true}),
-  )
-}
-
-function firstFolder(files: readonly StoredFile[], folder = '/'): string {
-  const [only, ...others] = entriesOf(files, folder)
-  return only?.isFolder === true && others.length === 0 ? firstFolder(files, inFolder(folder, only.name)) : folder
-}
-
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
-export function FilesPage({backup: {id, time}, clock, files, folder = firstFolder(files), service}: FilesProps) {
-  const entries = entriesOf(files, folder)
+export function FilesPage({backup: {id, time}, clock, folder: {entries, path: folder}, service}: FilesProps) {
   const link = (page: string, path: string): string =>
     `${pathOf(service, page)}?${new URLSearchParams({backup: id, path}).toString()}`
   const parts = folder.split('/').filter((part) => part !== '')
@@ -89,7 +53,7 @@ export function FilesPage({backup: {id, time}, clock, files, folder = firstFolde
               return (
                 <tr>
                   <td class="text">{isFolder ? <a href={link('files', path)}>{name}/</a> : name}</td>
-                  <td class="number">{formatSize(sizeBytes)}</td>
+                  <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
                   <td class="number">
                     <a href={link('download', path)} aria-label={`Download ${name}`}>
                       Download
@@ -103,7 +67,10 @@ export function FilesPage({backup: {id, time}, clock, files, folder = firstFolde
       )}
       {entries.length > MOST_SHOWN && (
         <p>
-          And {entries.length - MOST_SHOWN} more. To list all: <code>homelab autopilot backup files {service}</code>
+          And {entries.length - MOST_SHOWN} more. To list all:{' '}
+          <code>
+            homelab autopilot backup files {service} --path {shellWord(folder)}
+          </code>
         </p>
       )}
     </Page>

@@ -1,9 +1,11 @@
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {StepRow} from '../../runs/history.js'
+import type {TransferStatus} from '../../settings/transfer.js'
 import type {Coming, Facts, RunDetails} from '../facts.js'
 import {Form} from './form.js'
 import {Page} from './layout.js'
 import {Ago, Meter, Next, runState, State, stepState, type PageClock} from './parts.js'
+import {TransferList} from './transfers.js'
 
 interface RunsProps {
   readonly runs: ReturnType<Facts['runs']>
@@ -67,9 +69,16 @@ function counts({failed, ok, open}: Pick<RunDetails, 'failed' | 'ok' | 'open'>):
   return parts.filter((part) => part !== false).join(', ')
 }
 
-export function RunPage({clock, run}: {readonly run: RunDetails; readonly clock: PageClock}) {
+interface RunProps {
+  readonly run: RunDetails
+  readonly transfers: readonly TransferStatus[]
+  readonly clock: PageClock
+}
+
+export function RunPage({clock, run, transfers}: RunProps) {
   const [tone, word] = runState(run)
   const ended = run.ok + run.failed
+  const own = transfers.filter(({name}) => run.active && run.steps.some(({service}) => service === name))
   return (
     <Page title={`Run ${run.run}`} section="/runs">
       <div class="title">
@@ -85,6 +94,7 @@ export function RunPage({clock, run}: {readonly run: RunDetails; readonly clock:
         Started {clock.text(Date.parse(run.startedAt))} · <code>{run.run}</code>
       </p>
       {run.active && <Meter share={ended / run.steps.length} tone="busy" />}
+      <TransferList transfers={own} />
       {run.open > 0 && !run.active && (
         <p class="problem">
           This run was interrupted. To continue it: <code>homelab autopilot resume {run.run}</code>

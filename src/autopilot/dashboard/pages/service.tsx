@@ -3,6 +3,8 @@ import {counted} from '../../../domain/text/lines.js'
 import {useContext} from 'hono/jsx'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import {shortBackupId} from '../../catalog/selection.js'
+import type {TransferStatus} from '../../settings/transfer.js'
 import {RANGES, type Range, type ServiceDetails} from '../facts.js'
 import {Actions, pathOf} from './action.js'
 import {LastChecks, line, UptimeStrip} from './charts.js'
@@ -11,6 +13,7 @@ import {FormKey} from './form.js'
 import {Page} from './layout.js'
 import {Ago, percent, State, stepState, type PageClock, type Tone} from './parts.js'
 import {LastBackup, Problems, toneOf} from './services.js'
+import {TransferList} from './transfers.js'
 
 interface ServiceProps {
   readonly service: ServiceDetails
@@ -20,10 +23,11 @@ interface ServiceProps {
   readonly hasFiles: boolean
   /** Address at which a script reports; absent if the service has no check of `type: push`. */
   readonly push?: string | undefined
+  readonly transfers: readonly TransferStatus[]
   readonly clock: PageClock
 }
 
-export function ServicePage({actions, clock, hasFiles, push, service}: ServiceProps) {
+export function ServicePage({actions, clock, hasFiles, push, service, transfers}: ServiceProps) {
   const {backups, health, history, muted, name, runs, since, type, updates = 0} = service
   const path = pathOf(name)
   const {cellMs, ms} = RANGES[history.range]
@@ -54,6 +58,7 @@ export function ServicePage({actions, clock, hasFiles, push, service}: ServicePr
         </p>
       )}
 
+      <TransferList transfers={transfers} />
       <Findings service={service} clock={clock} />
 
       <section aria-labelledby="history">
@@ -184,7 +189,7 @@ function BackupTable({backups, clock, hasFiles, service: {name}}: BackupsProps) 
               <Holds heldBy={heldBy} />
             </td>
             <td class="wide">
-              <code>{id}</code>
+              <code title={id}>{shortBackupId(id)}</code>
             </td>
             <td class="number">
               {!isReadOnly && (

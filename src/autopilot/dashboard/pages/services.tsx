@@ -1,6 +1,7 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
 import {needsAttention} from '../../catalog/status.js'
+import type {TransferStatus} from '../../settings/transfer.js'
 import type {CheckedHour} from '../../state/health-records.js'
 import type {Coming, ServiceRow} from '../facts.js'
 import {pathOf} from './action.js'
@@ -11,6 +12,7 @@ import {Form} from './form.js'
 import {Page} from './layout.js'
 import {Ago, Next, percent, State, toneOfHealth, type PageClock, type Tone} from './parts.js'
 import {Surroundings, type SurroundingsProps} from './surroundings.js'
+import {TransferList} from './transfers.js'
 
 const HOUR_MS = 3_600_000
 const STRIP_HOURS = 48
@@ -20,15 +22,26 @@ const MANY = 20
 
 export interface ServicesProps {
   readonly services: readonly ServiceRow[]
-  readonly hours: ReadonlyMap<string, readonly CheckedHour[]>
+  /** Called only for the services that get a row with a chart. */
+  readonly hoursOf: (service: string) => readonly CheckedHour[]
   readonly surroundings: readonly HealthRow[]
   readonly cluster: SurroundingsProps['cluster']
   readonly next: readonly Coming[]
+  readonly transfers: readonly TransferStatus[]
   readonly filter: Filter
   readonly clock: PageClock
 }
 
-export function ServicesPage({clock, cluster, filter, hours, next, services, surroundings}: ServicesProps) {
+export function ServicesPage({
+  clock,
+  cluster,
+  filter,
+  hoursOf,
+  next,
+  services,
+  surroundings,
+  transfers,
+}: ServicesProps) {
   const checkedAt = services.flatMap((row) => (row.checkedAt === undefined ? [] : [Date.parse(row.checkedAt)]))
   const shown = chosenBy(filter, services)
   const causes = causesOf(shown)
@@ -50,6 +63,7 @@ export function ServicesPage({clock, cluster, filter, hours, next, services, sur
           To write a first file: <code>homelab autopilot init</code>. It is used within a minute.
         </p>
       )}
+      <TransferList transfers={transfers} />
       {services.length > MANY && <FilterForm filter={filter} services={services} />}
       <Causes causes={causes} />
       {services.some(({backup}) => backup === 'missing') && (
@@ -58,7 +72,7 @@ export function ServicesPage({clock, cluster, filter, hours, next, services, sur
         </Form>
       )}
       <Notices services={shown} />
-      <ServiceTable rows={shown.filter(isFull)} explained={explained} hours={hours} clock={clock} />
+      <ServiceTable rows={shown.filter(isFull)} explained={explained} hoursOf={hoursOf} clock={clock} />
       <ul class="dense">
         {shown
           .filter((row) => !isFull(row))
@@ -107,13 +121,13 @@ function Notices({services}: Pick<ServicesProps, 'services'>) {
   )
 }
 
-interface TableProps extends Pick<ServicesProps, 'clock' | 'hours'> {
+interface TableProps extends Pick<ServicesProps, 'clock' | 'hoursOf'> {
   readonly rows: readonly ServiceRow[]
   /** Names of services whose problem is shown elsewhere. */
   readonly explained: ReadonlySet<string>
 }
 
-function ServiceTable({clock, explained, hours, rows}: TableProps) {
+function ServiceTable({clock, explained, hoursOf, rows}: TableProps) {
   if (rows.length === 0) return <></>
   return (
     <table class="services cards" role="table">
@@ -128,12 +142,7 @@ function ServiceTable({clock, explained, hours, rows}: TableProps) {
       </thead>
       <tbody role="rowgroup">
         {rows.map((row) => (
-          <ServiceLine
-            row={row}
-            isExplained={explained.has(row.name)}
-            hours={hours.get(row.name) ?? []}
-            clock={clock}
-          />
+          <ServiceLine row={row} isExplained={explained.has(row.name)} hours={hoursOf(row.name)} clock={clock} />
         ))}
       </tbody>
     </table>

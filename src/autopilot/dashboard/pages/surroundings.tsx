@@ -35,7 +35,7 @@ export function Surroundings({cluster, rows}: SurroundingsProps) {
           ))}
         </ul>
       </section>
-      {facts !== undefined && (
+      {facts !== undefined && nodes.length > 0 && (
         <section aria-labelledby="storages">
           <h2 id="storages">
             <a href="/storage">Storages</a>

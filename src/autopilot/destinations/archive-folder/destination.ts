@@ -33,11 +33,12 @@ function destinationFor(target: Target, autopilot: Autopilot): Destination {
   return {
     accepts: ['archive', 'stream'],
     distance: shareOf(root) === undefined ? 0 : 1,
+    folder: root,
     describe: () => open().map((at) => addressOf(at)),
     list: () => open().andThen((at) => list(at)),
     begin: (label, options) => open(true).andThen((at) => beginUpload(at, label, options)),
     get: (receipt, onDamage) => openForReading().andThen((at) => openReplica(at, receipt, onDamage)),
-    files: (receipt) => openForReading().andThen((at) => listFiles(at, receipt)),
+    files: (receipt, query) => openForReading().andThen((at) => listFiles(at, receipt, query)),
     verify: (receipt) => open().andThen((at) => verifyReplica(at, receipt)),
     delete: (receipts) => open().andThen((at) => remove(at, receipts)),
     adopt: () => adoptFolder(root, autopilot),

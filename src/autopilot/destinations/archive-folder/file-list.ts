@@ -1,6 +1,7 @@
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, gzipSync} from 'node:zlib'
+import {collector, type FileQuery} from '../../catalog/destination.js'
 import type {FileEntry} from '../../catalog/records.js'
 import {TarListing} from '../../programs/tar.js'
 import type {SharedFolder} from '../shared-folder.js'
@@ -45,8 +46,13 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
 }
 
 /** Reads a list that this installation wrote. Throws if it does not match its seal. */
-export async function readFileList(folder: SharedFolder, name: string, seal: Seal): Promise<FileEntry[]> {
-  const files: FileEntry[] = []
+export async function readFileList(
+  folder: SharedFolder,
+  name: string,
+  seal: Seal,
+  query?: FileQuery,
+): Promise<FileEntry[]> {
+  const {add, files} = collector(query)
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
   await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
     const decoder = new TextDecoder()
@@ -54,7 +60,7 @@ export async function readFileList(folder: SharedFolder, name: string, seal: Sea
     for await (const chunk of chunks) {
       const lines = (rest + decoder.decode(chunk, {stream: true})).split('\n')
       rest = lines.pop() ?? ''
-      for (const line of lines) files.push(JSON.parse(line) as FileEntry)
+      for (const line of lines) add(JSON.parse(line) as FileEntry)
     }
   })
   return files

@@ -14,7 +14,7 @@ const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
 const EXHAUSTED = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
-const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string())})
+const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string()), cumulative: z.optional(z.boolean())})
 
 /** The manifest is written last, so an archive without one is incomplete. */
 const manifestSchema = z.object({
@@ -138,6 +138,7 @@ function receiptFrom(manifest: Manifest): Receipt {
     run,
     time: Date.parse(manifest.createdAt),
     sizeBytes,
+    storedBytes: manifest.storedBytes,
     checksum: manifest.sha256,
     ...defined({computer, configFile, host, notes, volume}),
     ...defined(parseSummary(manifest.summary ?? {components: parts, warnings})),

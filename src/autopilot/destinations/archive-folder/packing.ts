@@ -1,4 +1,3 @@
-import {pipeline} from 'node:stream/promises'
 import {failureOfProgram, type Program, type Programs} from '../../programs/program.js'
 import type {Chunks} from '../../programs/streams.js'
 import type {BackupSettings, Compression} from '../../settings/settings.js'
@@ -8,9 +7,9 @@ import {Damaged} from './sealed-file.js'
 const COMPRESSORS: Readonly<
   Record<Exclude<Compression, 'none'>, {readonly suffix: string; pack(level?: number): string[]; unpack: string[]}>
 > = {
-  zstd: {suffix: '.zst', pack: (level = 3) => ['-q', '-T0', `-${level}`, '-c'], unpack: ['-q', '-d', '-c']},
-  gzip: {suffix: '.gz', pack: (level = 6) => [`-${Math.min(level, 9)}`, '-c'], unpack: ['-d', '-c']},
-  lz4: {suffix: '.lz4', pack: (level = 1) => ['-q', `-${Math.min(level, 12)}`, '-c'], unpack: ['-q', '-d', '-c']},
+  zstd: {suffix: '.zst', pack: (level = 3) => ['-q', '-T0', `-${level}`, '-c'], unpack: ['-q', '-d']},
+  gzip: {suffix: '.gz', pack: (level = 6) => [`-${Math.min(level, 9)}`, '-c'], unpack: ['-d']},
+  lz4: {suffix: '.lz4', pack: (level = 1) => ['-q', `-${Math.min(level, 12)}`, '-c'], unpack: ['-q', '-d']},
 }
 
 /** Returns the program that compresses archives, or undefined if they are stored uncompressed. */
@@ -46,23 +45,32 @@ export function compressed(input: Chunks, packer: Program | undefined, programs:
 /** @throws the errors of `input`, `Damaged` if the decompressor rejects the data, and `StreamFailure` if it is missing or killed */
 export function decompressed(input: Chunks, compression: Compression, programs: Programs): Chunks {
   if (compression === 'none') return input
-  return pipeThrough(input, {command: compression, args: COMPRESSORS[compression].unpack}, programs, true)
+  return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-c']}, programs, true)
+}
+
+/** Like `decompressed`, but the decompressor discards its output, which saves passing all data through this process again. */
+export function testedByDecompressor(input: Chunks, compression: Compression, programs: Programs): Chunks {
+  if (compression === 'none') return input
+  return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-t']}, programs, true)
 }
 
 /** @param validates true if an error exit of the program means that the input is damaged */
 async function* pipeThrough(input: Chunks, program: Program, programs: Programs, validates: boolean): Chunks {
   const {ended, process: child, stop} = programs.start(program)
   let inputError: Error | undefined
-  const watchedInput = async function* (): Chunks {
-    try {
-      for await (const chunk of input) yield chunk
-    } catch (error) {
-      // The input ends normally, so that the program exits; the error is thrown below.
-      inputError = error as Error
+  async function feed(): Promise<void> {
+    for await (const chunk of input) {
+      // Waiting for each write lets the input reuse its memory.
+      const error = await new Promise((done) => child.stdin.write(chunk, done))
+      // A write fails only if the program has ended, and then its exit status says more.
+      if (error) return
     }
   }
-  // A write fails only if the program has ended, and then its exit status says more.
-  pipeline(watchedInput(), child.stdin).catch(() => {})
+
+  // The input ends normally after an error, so that the program exits; the error is thrown below.
+  void feed()
+    .catch((error: Error) => (inputError = error))
+    .then(() => child.stdin.end())
   let isDrained = false
   let outputError: Error | undefined
   try {

@@ -1,8 +1,10 @@
 import {createHash} from 'node:crypto'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure} from '../../../domain/failure.js'
+import type {FileQuery} from '../../catalog/destination.js'
 import {unreadable, type Async, type Payload, type ReadFailure, type Sink} from '../../catalog/payload.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../catalog/records.js'
+import {metered} from '../../programs/progress.js'
 import {drain, type Chunks} from '../../programs/streams.js'
 import {filesInTar} from '../../sources/unpack.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
@@ -10,8 +12,8 @@ import {signingKeyOf} from '../signing.js'
 import {readFileList} from './file-list.js'
 import {addressOf, attempt, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
 import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
-import {decompressed} from './packing.js'
-import {Damaged, modified, readSealed, sealerOf} from './sealed-file.js'
+import {decompressed, testedByDecompressor} from './packing.js'
+import {Damaged, modified, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
 
 type OnDamage = (damage: Damage) => void
 
@@ -23,7 +25,7 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
   return manifestFor(at, receipt, onDamage).map((manifest): Payload => {
     const {compression, storedBytes} = manifest
     const format = formatOf(manifest)
-    const read = archiveReader(at, manifest, false)
+    const read = archiveReader(at, manifest)
     const readUnpacked = (sink: Sink) =>
       deliver(at, decompressed(read(0), compression, at.autopilot.programs), sink, onDamage).map(() => [])
     const prefixChecksum = (bytes: number): Async<string> => {
@@ -61,26 +63,26 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
     const fingerprint = yield* attempt(at, 'read', () =>
       withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
     )
-    const stored = archiveReader(at, manifest, true)(0)
-    yield* deliver(at, decompressed(stored, manifest.compression, at.autopilot.programs), drain, onDamage)
+    const stored = archiveReader(at, manifest, {fromMedium: true, reusesMemory: true})(0)
+    yield* deliver(at, testedByDecompressor(stored, manifest.compression, at.autopilot.programs), drain, onDamage)
     return ok<ReadResult>({kind: 'read', sizeBytes: manifest.sizeBytes, checksum: manifest.sha256, fingerprint})
   }).orElse((failed) => (damage === undefined ? err(failed) : ok<ReadResult>({kind: 'damaged', ...damage})))
 }
 
 /** Lists the files of a replica from its signed list. Without an intact list, it reads the archive. */
-export function listFiles(at: ServiceFolder, receipt: Receipt): Async<readonly FileEntry[]> {
+export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, () => {})
     if (formatOf(manifest) !== 'tar') return fail('not-supported', `${receipt.id} contains disk images, not files`)
     const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
     const name = `${receipt.id}.files.gz`
     const listed = yield* attempt(at, 'read', () =>
-      withFolder(at, (folder) => folder && seal && readFileList(folder, name, seal).catch(() => undefined)),
+      withFolder(at, (folder) => folder && seal && readFileList(folder, name, seal, query).catch(() => undefined)),
     )
     if (listed !== undefined) return ok(listed)
 
-    const tar = decompressed(archiveReader(at, manifest, false)(0), manifest.compression, at.autopilot.programs)
-    return filesInTar((sink) => deliver(at, tar, sink, () => {}))
+    const tar = decompressed(archiveReader(at, manifest)(0), manifest.compression, at.autopilot.programs)
+    return filesInTar((sink) => deliver(at, tar, sink, () => {}), query)
   })
 }
 
@@ -106,7 +108,11 @@ function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDam
 }
 
 /** Returns a function that reads the archive file from an offset, and yields only bytes that match the manifest. */
-function archiveReader(at: ServiceFolder, manifest: StoredManifest, fromMedium: boolean): (start: number) => Chunks {
+function archiveReader(
+  at: ServiceFolder,
+  manifest: StoredManifest,
+  options: SealedReadOptions = {},
+): (start: number) => Chunks {
   const {archive, sha256, storedBytes} = manifest
   let seal = manifest.trust === 'signed' ? manifest.seal : undefined
   return async function* (start) {
@@ -115,12 +121,13 @@ function archiveReader(at: ServiceFolder, manifest: StoredManifest, fromMedium: 
     try {
       // An unsigned seal proves nothing, so a new one is computed while the file is compared with its checksum.
       if (seal === undefined) {
-        const measured = (await sealerOf(folder.read(archive, {end: storedBytes, fromMedium}))).end()
+        const measured = (await sealerOf(folder.read(archive, {...options, end: storedBytes}))).end()
         if (measured.sha256 !== sha256) throw modified(folder, archive)
         seal = measured.seal
       }
 
-      yield* readSealed(folder, archive, seal, {start, fromMedium})
+      const pass = {totalBytes: storedBytes - start, action: options.fromMedium === true ? 'verifying' : undefined}
+      yield* metered(readSealed(folder, archive, seal, {...options, start}), pass)
     } finally {
       folder.close()
     }

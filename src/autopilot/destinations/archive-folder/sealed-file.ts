@@ -3,11 +3,15 @@ import type {FileHandle} from 'node:fs/promises'
 import type {ReadOptions, SharedFolder} from '../shared-folder.js'
 
 const BLOCK_BYTES = 32 * 2 ** 20
+/** Divides a block. The allocator reuses buffers of this size, but asks the kernel for every larger one. */
+const CHUNK_BYTES = 2 ** 20
 
 /** The size of a file, and the SHA-256 (base64url) of each 32 MiB block. */
 export interface Seal {
   readonly bytes: number
   readonly blocks: string[]
+  /** Each checksum also covers the blocks before it, so that one pass gives the checksum of the file too. Absent in older backups. */
+  readonly cumulative?: boolean | undefined
 }
 
 export interface Checksums {
@@ -16,14 +20,18 @@ export interface Checksums {
   readonly seal: Seal
 }
 
+export interface SealedReadOptions extends Pick<ReadOptions, 'fromMedium' | 'start'> {
+  /** Saves CPU time, but each chunk is valid only until the next one is requested. */
+  readonly reusesMemory?: boolean
+}
+
 /** Stored data differs from what was written. */
 export class Damaged extends Error {}
 
 /** Computes the checksums of a file while it is written or read. */
 export class Sealer {
-  readonly #file = createHash('sha256')
+  readonly #hash = createHash('sha256')
   readonly #blocks: string[] = []
-  #block = createHash('sha256')
   #bytes = 0
 
   get bytes(): number {
@@ -32,14 +40,13 @@ export class Sealer {
 
   /** SHA-256 (hex) of the data so far. */
   get sha256(): string {
-    return this.#file.copy().digest('hex')
+    return this.#hash.copy().digest('hex')
   }
 
   add(data: Uint8Array): void {
-    this.#file.update(data)
     for (let rest = data; rest.length > 0;) {
       const slice = rest.subarray(0, BLOCK_BYTES - (this.#bytes % BLOCK_BYTES))
-      this.#block.update(slice)
+      this.#hash.update(slice)
       this.#bytes += slice.length
       rest = rest.subarray(slice.length)
       if (this.#bytes % BLOCK_BYTES === 0) this.#endBlock()
@@ -48,12 +55,11 @@ export class Sealer {
 
   end(): Checksums {
     if (this.#bytes % BLOCK_BYTES !== 0) this.#endBlock()
-    return {sha256: this.sha256, seal: {bytes: this.#bytes, blocks: this.#blocks}}
+    return {sha256: this.sha256, seal: {bytes: this.#bytes, blocks: this.#blocks, cumulative: true}}
   }
 
   #endBlock(): void {
-    this.#blocks.push(this.#block.digest('base64url'))
-    this.#block = createHash('sha256')
+    this.#blocks.push(this.#hash.copy().digest('base64url'))
   }
 }
 
@@ -70,20 +76,28 @@ export async function appendSealed(file: FileHandle, sealer: Sealer, data: Uint8
 /**
  * Reads a file that others can write to. Each block is checked before it is yielded, so modified data never reaches a consumer,
  * even if the file changes during the read.
+ * @param options.start the bytes before this offset are checked, but not yielded
  * @throws `Damaged`, and the errors of `SharedFolder`
  */
 export async function* readSealed(
   folder: SharedFolder,
   name: string,
   seal: Seal,
-  {fromMedium = false, start = 0}: Pick<ReadOptions, 'fromMedium' | 'start'> = {},
+  {fromMedium = false, reusesMemory = false, start = 0}: SealedReadOptions = {},
 ): AsyncGenerator<Uint8Array> {
-  let index = Math.floor(start / BLOCK_BYTES)
-  const range = {start: index * BLOCK_BYTES, end: seal.bytes, chunkBytes: BLOCK_BYTES, fromMedium}
-  for await (const block of folder.read(name, range)) {
-    if (createHash('sha256').update(block).digest('base64url') !== seal.blocks[index]) throw modified(folder, name)
-    yield block.subarray(Math.max(0, start - index * BLOCK_BYTES))
-    index++
+  let hash = createHash('sha256')
+  let offset = 0
+  const memory = reusesMemory ? Buffer.allocUnsafe(BLOCK_BYTES) : undefined
+  const unchecked: Uint8Array[] = []
+  for await (const chunk of folder.read(name, {end: seal.bytes, chunkBytes: CHUNK_BYTES, fromMedium, memory})) {
+    hash.update(chunk)
+    if (offset + chunk.length > start) unchecked.push(chunk.subarray(Math.max(0, start - offset)))
+    offset += chunk.length
+    if (offset % BLOCK_BYTES !== 0 && offset < seal.bytes) continue
+    const expected = seal.blocks[Math.ceil(offset / BLOCK_BYTES) - 1]
+    if (hash.copy().digest('base64url') !== expected) throw modified(folder, name)
+    if (seal.cumulative !== true) hash = createHash('sha256')
+    while (unchecked.length > 0) yield unchecked.shift()!
   }
 }
 

@@ -1,7 +1,7 @@
 import {ok, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
-import type {Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
+import type {FileQuery, Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
 import type {ArchiveFile, Async, Payload, Stream} from '../../catalog/payload.js'
 import type {Label, Summary} from '../../catalog/records.js'
 import {drain} from '../../programs/streams.js'
@@ -12,7 +12,7 @@ import {signingKeyOf} from '../signing.js'
 import {createFileList, readFileList, type FileListWriter} from './file-list.js'
 import {addressOf, attempt, StreamFailure, type ServiceFolder} from './folder.js'
 import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
-import {availableCompression, decompressed, suffixOf} from './packing.js'
+import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
 import {isDamage} from './read.js'
 import {modified, readSealed, type Checksums} from './sealed-file.js'
 import {copyArchive, writeStream, type Draft} from './write.js'
@@ -83,7 +83,9 @@ function uploadTo(context: UploadContext): Upload {
       const fileList = yield* attempt(at, 'write to', () => list?.finish())
       const sizeBytes = original?.sizeBytes ?? list?.listing.bytes ?? streamBytes
       pending = {...draft, seal, sha256, sizeBytes, list, fileList}
-      const files = fileList && (() => attempt(at, 'read', () => readFileList(folder, listFile, fileList.seal)))
+      const files =
+        fileList &&
+        ((query?: FileQuery) => attempt(at, 'read', () => readFileList(folder, listFile, fileList.seal, query)))
       return ok<Written>({sizeBytes, warnings, ...defined({files})})
     })
   }
@@ -189,17 +191,19 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
 async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums | undefined> {
   const {compression, fileList, folder, list, seal} = pending
   const name = `${pending.archive}${UNFINISHED}`
-  const read = () =>
-    decompressed(readSealed(folder, name, seal, {fromMedium: true}), compression, at.autopilot.programs)
+  const {programs} = at.autopilot
+  const read = () => decompressed(readSealed(folder, name, seal, {fromMedium: true}), compression, programs)
+  const test = () =>
+    testedByDecompressor(readSealed(folder, name, seal, {fromMedium: true, reusesMemory: true}), compression, programs)
   const listing = fileList === undefined ? list?.listing : undefined
   try {
     let fingerprint = fingerprintOf(folder, name)
-    await drain(listing?.through(read()) ?? read())
+    await drain(listing?.through(read()) ?? test())
     await listing?.end()
     // Someone may have changed blocks that were already read. A network share may also just have updated its times late.
     if (fingerprintOf(folder, name) !== fingerprint) {
       fingerprint = fingerprintOf(folder, name)
-      await drain(read())
+      await drain(test())
     }
 
     if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes)

@@ -10,6 +10,8 @@ import {attempt, explain, StreamFailure, type ServiceFolder} from './folder.js'
 import {compressed, packerOf} from './packing.js'
 import {appendSealed, Sealer, sealerOf, type Checksums} from './sealed-file.js'
 
+const BATCH_BYTES = 2 ** 20
+
 /** An archive that is being written to `NAME.part`. */
 export interface Draft {
   readonly folder: SharedFolder
@@ -44,7 +46,7 @@ export function writeStream(
   return safeTry(async function* () {
     const output = yield* createOutput(at, draft)
     const warnings = yield* store(at, output, (sink) =>
-      stream.read((chunks) => sink(compressed(counted(chunks), packer, at.autopilot.programs))),
+      stream.read((chunks) => sink(batched(compressed(counted(chunks), packer, at.autopilot.programs)))),
     )
     if (listing !== undefined) {
       yield* ResultAsync.fromPromise(listing.end(), (error) =>
@@ -131,6 +133,27 @@ function store<T>(at: ServiceFolder, {file, sealer}: Output, produce: (sink: Sin
     if (ownError !== undefined) yield* explain(at, 'write to', ownError)
     return produced
   })
+}
+
+/** Joins the small chunks of a pipe, because each write to a file costs two thread switches. Each batch overwrites the previous one. */
+async function* batched(chunks: Chunks): Chunks {
+  const batch = Buffer.allocUnsafe(BATCH_BYTES)
+  let filled = 0
+  for await (const chunk of chunks) {
+    if (filled + chunk.length > BATCH_BYTES) {
+      yield batch.subarray(0, filled)
+      filled = 0
+    }
+
+    if (chunk.length > BATCH_BYTES) {
+      yield chunk
+    } else {
+      batch.set(chunk, filled)
+      filled += chunk.length
+    }
+  }
+
+  yield batch.subarray(0, filled)
 }
 
 /** Applies the destination's bandwidth limit, and ends the transfer when the run is interrupted. */

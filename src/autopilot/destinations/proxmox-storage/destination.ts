@@ -1,15 +1,15 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {guestLabel} from '../../../domain/guest.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
-import {StorageCheck} from '../../../services/storage/check.js'
 import type {Destination} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
 import {reachableGuest} from '../../hypervisors/proxmox/capture.js'
+import {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import type {DestinationKind} from '../kind.js'
 import {listBackups} from './listing.js'
 import {checkCopyable, listFiles, openBackup, verifyBackup} from './reading.js'
 import {vzdumpUpload} from './upload.js'
-import {deleteVolume, findVolume, isProxmoxStorage, mayKeepAll, storageOf, type StorageContext} from './volumes.js'
+import {deleteVolume, findVolume, isProxmoxStorage, storageOf, type StorageContext} from './volumes.js'
 
 /** A storage of the Proxmox VE cluster, to which vzdump writes the backups of VMs and containers. */
 export const proxmoxStorage: DestinationKind = {
@@ -18,39 +18,41 @@ export const proxmoxStorage: DestinationKind = {
     new ResultAsync(autopilot.cluster()).map((pve) => destinationOf({...target, autopilot, pve})),
 }
 
-function destinationOf(context: StorageContext): Destination {
+function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
+  // A destination may be used for hours, so each operation has its own reads unless it is part of a batch.
+  const context = (batch?: object): StorageContext => ({...opened, reads: ClusterReads.of(opened.pve, batch)})
   return {
     accepts: ['native'],
     distance: 1,
-    describe: () => describe(context),
-    list: (options) => listBackups(context, options),
-    begin: (label, options) => okAsync(vzdumpUpload(context, label, options)),
-    get: (receipt, onDamage) => openBackup(context, receipt, onDamage),
-    checkCopyable: (accepted, receipt) => checkCopyable(context, accepted, receipt),
-    files: (receipt) => listFiles(context, receipt),
-    verify: (receipt, depth) => verifyBackup(context, receipt, depth),
+    describe: (batch) => describe(context(batch)),
+    list: (options) => listBackups(context(options.batch), options),
+    begin: (label, options) => okAsync(vzdumpUpload(context(), label, options)),
+    get: (receipt, onDamage) => openBackup(context(), receipt, onDamage),
+    checkCopyable: (accepted, receipt, batch) => checkCopyable(context(batch), accepted, receipt),
+    files: (receipt, query) => listFiles(context(), receipt, query),
+    verify: (receipt, depth) => verifyBackup(context(), receipt, depth),
     delete: (receipts) =>
       safeTry(async function* () {
-        for (const {id} of receipts) yield* deleteVolume(context, id)
+        for (const {id} of receipts) yield* deleteVolume(context(), id)
         return ok()
       }),
     setProtected: ({id}, isProtected) =>
       safeTry(async function* () {
-        const volume = yield* findVolume(context, id)
-        if (volume !== undefined) yield* context.pve.service(BackupChangeService).protect(volume, isProtected)
+        const volume = yield* findVolume(context(), id)
+        if (volume !== undefined) yield* opened.pve.service(BackupChangeService).protect(volume, isProtected)
         return ok()
       }),
   }
 }
 
 function describe(context: StorageContext): Async<string> {
-  const {pve, service} = context
+  const {reads, service} = context
   return safeTry(async function* () {
-    const guest = yield* reachableGuest(pve, service)
+    const guest = yield* reachableGuest(reads, service)
     const storage = yield* storageOf(context, guest)
-    yield* pve.service(StorageCheck).require({node: guest.node, storage, content: 'backup'})
+    yield* reads.checkStorage(guest.node, storage)
     const description = `storage ${storage} (${guestLabel(guest)} on ${guest.node})`
-    if (await mayKeepAll(pve, storage)) return ok(description)
+    if (await reads.mayKeepAll(storage)) return ok(description)
     return ok(`${description}, which deletes old backups itself, because this login has no Datastore.Allocate`)
   })
 }

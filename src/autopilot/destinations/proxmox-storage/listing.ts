@@ -3,8 +3,6 @@ import {ownerLabel, parseBackupVolume, type Backup} from '../../../domain/backup
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
-import {BackupInventoryService} from '../../../services/backup/find.js'
-import {GuestService} from '../../../services/lookup/guests.js'
 import type {Listed, Listing, ListOptions} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Receipt} from '../../catalog/records.js'
@@ -16,7 +14,7 @@ import {
   isProxmoxStorage,
   listedOf,
   markedVolumes,
-  StorageCache,
+  prunesItself,
   storageOf,
   type StorageContext,
 } from './volumes.js'
@@ -38,23 +36,24 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     // After the guest or the state database was lost, the backups of a former guest may be all there is to restore.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
     // The other storages contain the originals of copies, so only the primary destination lists them.
-    const isEverywhere = context.destination.isPrimary === true && (withOthers || guest === undefined)
-    const others = withOthers || hasNothingElse ? yield* listOthers(context, location, isEverywhere) : []
-    const prunesItself =
-      storage !== undefined && (await context.autopilot.part(StorageCache).prunesItself(context.pve, storage))
+    const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
+    const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
+    const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
+    const isAnyGone = known.some(({id}) => !expected.some(({receipt}) => receipt.id === id))
+    const isPruned = isAnyGone && storage !== undefined && (await prunesItself(context, storage))
     return ok({
       address: storage === undefined ? 'the storages of the cluster' : `storage ${storage}`,
       ...(vmid !== undefined && {medium: String(vmid)}),
-      ...(prunesItself && {prunesItself}),
+      ...(isPruned && {prunesItself: true as const}),
       replicas: [...expected, ...others].sort((a, b) => b.receipt.time - a.receipt.time),
     })
   })
 }
 
 function locate(context: StorageContext, known: readonly Receipt[]): Async<Location> {
-  const {destination, pve, service} = context
+  const {destination, reads, service} = context
   return safeTry(async function* () {
-    const found = await pve.service(GuestService).find(...guestSelector(service))
+    const found = await reads.guest(service)
     if (found.isOk()) {
       const storage = yield* storageOf(context, found.value)
       yield* await checkDistinct(context, found.value, storage)
@@ -92,8 +91,7 @@ function listExpected(
   return safeTry(async function* () {
     if (storage === undefined || vmid === undefined) return ok([])
     const [type] = guestSelector(context.service)
-    const inventory = context.pve.service(BackupInventoryService)
-    const {backups, unseen} = yield* inventory.list({storages: [storage]}, [{vmid, type}])
+    const {backups, unseen} = yield* context.reads.guestBackups(context.service, storage, {vmid, type})
     if (unseen[0] !== undefined) return err(cannotList(unseen[0]))
     const volumes = markedVolumes(context, backups)
     const {foreign, own} = await ownershipOf(context, guest, volumes, known)
@@ -115,12 +113,10 @@ function listExpected(
 
 /** Lists the marked backups with another VMID, and with `isEverywhere` also those on other storages. */
 function listOthers(context: StorageContext, {guest, storage, vmid}: Location, isEverywhere: boolean): Async<Listed[]> {
-  const {autopilot, pve, service} = context
+  const {reads, service} = context
   const [type] = guestSelector(service)
   return safeTry(async function* () {
-    const {backups, unseen} = yield* isEverywhere || storage === undefined
-      ? autopilot.part(StorageCache).everything(pve)
-      : pve.service(BackupInventoryService).list({storages: [storage]})
+    const {backups, unseen} = yield* reads.markedBackups(service, isEverywhere ? undefined : storage)
     const volumes = markedVolumes(context, backups)
     if (guest === undefined && volumes.length === 0 && unseen[0] !== undefined) return err(cannotList(unseen[0]))
     const replicas: Listed[] = []

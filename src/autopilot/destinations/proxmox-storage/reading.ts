@@ -4,6 +4,7 @@ import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure} from '../../../domain/failure.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
+import type {FileQuery} from '../../catalog/destination.js'
 import {
   unreadable,
   type ArchiveFile,
@@ -27,14 +28,7 @@ import {
 import type {Chunks} from '../../programs/streams.js'
 import type {Compression} from '../../settings/settings.js'
 import {filesInTar} from '../../sources/unpack.js'
-import {
-  failedVerification,
-  findVolume,
-  isOnBackupServer,
-  StorageCache,
-  storageOf,
-  type StorageContext,
-} from './volumes.js'
+import {failedVerification, findVolume, isOnBackupServer, storageOf, type StorageContext} from './volumes.js'
 
 interface Compressor {
   readonly program: 'gzip' | 'lzop' | 'zstd'
@@ -99,7 +93,7 @@ export function checkCopyable(
   accepted: readonly PayloadForm[],
   receipt?: Receipt,
 ): Async<void> {
-  const {autopilot, pve, service} = context
+  const {reads, service} = context
   const refuse = (subject: string) =>
     fail('not-supported', `${subject} is on a Proxmox Backup Server, which keeps no archives`, {
       hint: 'Set storage for this destination in backup.copies, e.g. another backup server; the guest is then backed up there, too',
@@ -107,14 +101,14 @@ export function checkCopyable(
   return safeTry(async function* () {
     if (accepted.includes('native')) return ok()
     if (receipt !== undefined) return isOnBackupServer(receipt.id) ? refuse(receipt.id) : ok()
-    const storage = yield* storageOf(context, await reachableGuest(pve, service).unwrapOr(undefined))
-    const definition = await autopilot.part(StorageCache).definition(pve, storage)
+    const storage = yield* storageOf(context, await reachableGuest(reads, service).unwrapOr(undefined))
+    const definition = await reads.definition(storage)
     return definition?.type === 'pbs' ? refuse(`storage ${storage}`) : ok()
   })
 }
 
 /** Lists the files in the archive of a container, which means reading all of it. */
-export function listFiles(context: StorageContext, receipt: Receipt): Async<readonly FileEntry[]> {
+export function listFiles(context: StorageContext, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   if (isOnBackupServer(receipt.id)) {
     return failAsync('not-supported', `${receipt.id} is on a Proxmox Backup Server, which keeps no archives`, {
       hint: `To browse it: homelab proxmox backup files ${receipt.id}`,
@@ -123,7 +117,7 @@ export function listFiles(context: StorageContext, receipt: Receipt): Async<read
 
   const stream = streamOf({context, receipt, onDamage() {}})
   if (stream.format !== 'tar') return failAsync('not-supported', `${receipt.id} contains disk images, not files`)
-  return filesInTar((sink) => stream.read(sink))
+  return filesInTar((sink) => stream.read(sink), query)
 }
 
 function formatOf({id}: Receipt): string {

@@ -2,9 +2,8 @@ import {err, ok, safeTry} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
-import type {Pve} from '../../../repositories/pve.js'
-import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Async} from '../../catalog/payload.js'
+import type {ClusterReads} from '../../hypervisors/proxmox/reads.js'
 import type {BackupSettings} from '../../settings/settings.js'
 
 /**
@@ -12,7 +11,7 @@ import type {BackupSettings} from '../../settings/settings.js'
  * backup server, the path, the storage name, and the folder for file backups (`root`).
  */
 export function backupStorage(
-  pve: Pve,
+  reads: ClusterReads,
   settings: BackupSettings,
   guest: Pick<Guest, 'node'> | undefined,
 ): Async<string> {
@@ -21,7 +20,7 @@ export function backupStorage(
   const path = nodePaths[node] ?? settings.path
   return safeTry(async function* () {
     if (server === undefined && path === undefined && storage !== undefined) return ok(storage)
-    const definitions = yield* pve.repository(StorageRepository).list()
+    const definitions = yield* reads.definitions()
     const usable = definitions.filter(
       ({content, enabled, nodes}) =>
         content.includes('backup') && enabled && (guest === undefined || (nodes?.includes(node) ?? true)),

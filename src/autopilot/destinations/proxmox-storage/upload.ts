@@ -23,8 +23,6 @@ import {
   isProxmoxStorage,
   listedOf,
   markedVolumes,
-  mayKeepAll,
-  StorageCache,
   storageOf,
   type MarkedVolume,
   type StorageContext,
@@ -51,13 +49,12 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
       safeTry(async function* () {
         if (native?.hypervisor !== 'proxmox')
           return fail('not-supported', 'a Proxmox storage accepts only the guests of its cluster')
-        const guest = yield* reachableGuest(context.pve, context.service)
+        const guest = yield* reachableGuest(context.reads, context.service)
         const storage = yield* storageOf(context, guest)
         if (native.ref !== undefined) yield* checkOriginal(context, guest, native.ref)
         const ignored = yield* removeDamaged(context, replaces)
         const waitOptions = taskOptions(context.autopilot, onTask)
         const {volume, warnings} = yield* dumpOnce(context, {guest, storage, run, ignored, waitOptions})
-        context.autopilot.part(StorageCache).forgetBackups()
         stored = {volume, checksum: await checksumForCopies(context, volume)}
         return ok({sizeBytes: volume.sizeBytes ?? 0, warnings})
       }),
@@ -117,7 +114,7 @@ function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVol
   })
 }
 
-async function requestOf({destination, pve, service}: StorageContext, {run, storage}: Dump): Promise<BackupRequest> {
+async function requestOf({destination, reads, service}: StorageContext, {run, storage}: Dump): Promise<BackupRequest> {
   const notes = `{{guestname}} ${markOf(run, service.name)}`
   return {
     storage,
@@ -125,7 +122,7 @@ async function requestOf({destination, pve, service}: StorageContext, {run, stor
     compress: COMPRESSION[destination.backup.compression],
     'notes-template': destination.isPrimary ? notes : `${notes} copy on ${storage}`,
     // The autopilot prunes after it has checked the new backup, so the server must not do that first.
-    ...((await mayKeepAll(pve, storage)) && {remove: false}),
+    ...((await reads.mayKeepAll(storage)) && {remove: false}),
   }
 }
 

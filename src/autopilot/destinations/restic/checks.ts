@@ -1,87 +1,73 @@
-import {createHash} from 'node:crypto'
-import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Async} from '../../catalog/payload.js'
+import {dailyShare} from '../../catalog/read-back.js'
 import type {RepositoryFolder, StoredFile} from './folder.js'
-import type {CheckMemory} from './memory.js'
-import {FOUND_DAMAGE, UNREADABLE} from './messages.js'
-import {damagedFiles, repair, snapshotsUsing} from './repair.js'
-import type {Repository} from './repository.js'
+import {checkRemote} from './read-back/remote.js'
+import {credited, isSelected, nextRead, type Selection} from './read-back/slices.js'
+import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checked} from './repair.js'
 
-/** The repository is read completely in this number of days, one slice per day. */
-const SLICES = 28
 /** How much a listing reads while a person is waiting: about two minutes on a hard disk. */
 const MAX_LISTING_BYTES = 2e10
-/** If a larger share of the packs is new, one check of everything is quicker than one process per pack. */
-const MAX_NEW_SHARE = 0.05
 
 /** Why the changed files of a local repository are read. */
 type Occasion = 'listing' | 'pruned' | 'routine'
 
-/** A repository with the results of its checks. */
-export interface Checked {
-  readonly repository: Repository
-  readonly memory: CheckMemory
-  /** Set while a listing has left changed files unread. */
-  unread?: string | undefined
-  /** The packs of a remote repository that existed before this run, or that were read back. */
-  knownPacks?: ReadonlySet<string>
-}
-
 /**
- * Reads the slices that are due, or everything after damage.
+ * Checks the structure once a day, and reads the slices that the budget allows. A damaged repository is checked on every call.
  * @param today in days since 1970
  */
 export function checkSlices(checked: Checked, today: number): Async<void> {
   return safeTry(async function* () {
-    const {memory} = checked
-    const dueDays = Math.max(1, today - (memory.sliceDay ?? today))
-    if (memory.damage !== 'no' || dueDays >= SLICES) {
-      yield* check(checked, 'all')
-      memory.sliceDay = today
-      return ok()
-    }
+    const {memory, repository} = checked
+    const isIntact = (): boolean => memory.damage === 'no'
+    if (memory.checkDay === today && isIntact()) return ok()
 
-    for (let day = today - dueDays + 1; day <= today && memory.damage === 'no'; day++) {
-      yield* check(checked, day % SLICES)
-      memory.sliceDay = day
-    }
+    const rotation = credited(memory.rotation, yield* shareOf(checked), today)
+    memory.rotation = rotation
+    let due = nextRead(rotation)
+    const readsAll = !isIntact() && repository.folder !== undefined
+    do {
+      yield* check(checked, readsAll ? 'all' : (due?.selection ?? 'none'))
+      if (due === undefined) break
+      memory.rotation = due.after
+      due = nextRead(due.after)
+    } while (due !== undefined && !readsAll && isIntact())
 
+    memory.checkDay = today
     return ok()
   })
 }
 
-/**
- * Runs `restic check`.
- * @param data the packs to read; a number selects a slice, counted from 0
- */
-export function check({memory, repository}: Checked, data: 'all' | 'none' | number, isUrgent = false): Async<void> {
-  return safeTry(async function* () {
-    const {folder, restic} = repository
-    // restic assigns a pack to a slice by the first byte of its ID.
-    const isRead = ({id, kind}: StoredFile): boolean =>
-      data === 'all' || (kind === 'data' && Number.parseInt(id.slice(0, 2), 16) % SLICES === data)
-    if (folder !== undefined) await folder.dropCache((yield* folder.scan()).filter((file) => isRead(file)))
+/** Returns the share of the repository to read per day. */
+function shareOf(checked: Checked): Async<number> {
+  const {readBack} = checked.destination.backup
+  if (readBack === undefined || 'share' in readBack) return okAsync(dailyShare(readBack, 0))
+  return storedBytes(checked).map((bytes) => dailyShare(readBack, bytes))
+}
 
-    const options = typeof data === 'number' ? [`--read-data-subset=${data + 1}/${SLICES}`] : []
-    if (data === 'all') options.push('--read-data')
-    const {failure: failed, stderr} = yield* restic.attempt(['check', ...options], {isUrgent})
-    if (failed === undefined) {
+/** Runs `restic check`, and repairs the damage that it finds. */
+export function check(checked: Checked, data: Selection, isUrgent = false): Async<void> {
+  const {memory, repository} = checked
+  const {folder} = repository
+  if (folder === undefined) return checkRemote(checked, data)
+  return safeTry(async function* () {
+    const isRead = ({id, kind}: StoredFile): boolean => data === 'all' || (kind === 'data' && isSelected(data, id))
+    await folder.dropCache((yield* folder.scan()).filter((file) => isRead(file)))
+    const {cause, stderr} = yield* runCheck(checked, data, [], isUrgent)
+    const hadDamage = memory.damage !== 'no'
+    if (cause === undefined) {
       if (data !== 'all') return ok()
-      if (folder !== undefined && folder.damagedSnapshots().size > 0) folder.setDamagedSnapshots([])
+      if (folder.damagedSnapshots().size > 0) folder.setDamagedSnapshots([])
       memory.damage = 'no'
       return ok()
     }
 
-    if (!FOUND_DAMAGE.test(stderr)) return err(failed)
-    yield* repository.confirmPresent()
-    const hadDamage = memory.damage !== 'no'
-    memory.recordDamage(failed.message)
-    if (folder === undefined) return ok()
+    memory.recordDamage(cause)
     // Damage that was found earlier may be in packs that this check did not read.
     const earlier = hadDamage && data !== 'all' ? yield* folder.findDamaged(yield* folder.scan()) : []
-    yield* repair(repository, folder, [...earlier, ...(yield* damagedFiles(folder, stderr))])
+    yield* repair(checked, folder, [...earlier, ...(yield* damagedFiles(folder, stderr))])
     memory.damage = 'no'
     return ok()
   })
@@ -119,7 +105,7 @@ export function readChanged(checked: Checked, occasion: Occasion): Async<readonl
     if (damaged.length > 0) yield* handleDamaged(checked, folder, damaged, isListing && !areFilesGone)
     else if (readsAll) yield* check(checked, 'all', isListing)
     else if (areFilesGone) yield* check(checked, 'none', isListing)
-    else if (mayBeRestored) yield* repair(repository, folder, [])
+    else if (mayBeRestored) yield* repair(checked, folder, [])
 
     const newest = files.reduce((latest, {changedAt}) => Math.max(latest, Math.ceil(changedAt)), 0)
     // A repair removes files. Counting them would start another check at the next scan.
@@ -132,12 +118,13 @@ export function readChanged(checked: Checked, occasion: Occasion): Async<readonl
 
 /** @param mayDefer leave damaged packs in place until the next backup or check, so that a restore can salvage their intact files */
 function handleDamaged(
-  {memory, repository}: Checked,
+  checked: Checked,
   folder: RepositoryFolder,
   damaged: readonly StoredFile[],
   mayDefer: boolean,
 ): Async<void> {
   return safeTry(async function* () {
+    const {memory, repository} = checked
     // Recorded first, so that an interrupted repair is repeated.
     memory.recordDamage(`checksum mismatch in ${counted(damaged.length, 'file')}`)
     const affected = mayDefer ? yield* snapshotsUsing(repository, damaged) : []
@@ -148,35 +135,8 @@ function handleDamaged(
     }
 
     // A disk that has damaged one file may have damaged others.
-    yield* repair(repository, folder, yield* folder.findDamaged(yield* folder.scan()))
+    yield* repair(checked, folder, yield* folder.findDamaged(yield* folder.scan()))
     memory.damage = 'no'
-    return ok()
-  })
-}
-
-export function listPacks({restic}: Repository): Async<ReadonlySet<string>> {
-  return restic.run(['list', '--no-lock', 'packs']).map((text) => new Set(text.match(/^[\da-f]{64}$/gm)))
-}
-
-/** Downloads the new packs of a remote repository, and compares each with its name, which is its checksum. */
-export function readNewPacks(checked: Checked): Async<void> {
-  return safeTry(async function* () {
-    const {knownPacks, memory, repository} = checked
-    const packs = yield* listPacks(repository)
-    const added = [...packs].filter((id) => knownPacks?.has(id) !== true)
-    const readsAll = added.length > packs.size * MAX_NEW_SHARE
-    if (readsAll) yield* check(checked, 'all')
-    for (const id of readsAll ? [] : added) {
-      const hash = createHash('sha256')
-      // restic caches the packs with directories while it uploads them.
-      const {failure: failed} = yield* repository.restic.pipe(['cat', '--no-cache', 'pack', id], async (bytes) => {
-        for await (const chunk of bytes) hash.update(chunk)
-      })
-      if (failed !== undefined && !UNREADABLE.test(failed.message)) return err(failed)
-      if (failed !== undefined || hash.digest('hex') !== id) memory.recordDamage(`pack ${id} was changed`)
-    }
-
-    checked.knownPacks = packs
     return ok()
   })
 }

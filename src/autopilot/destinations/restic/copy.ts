@@ -1,19 +1,25 @@
 import {err, ok, safeTry} from 'neverthrow'
 import {fail} from '../../../domain/failure.js'
 import type {Async, Payload} from '../../catalog/payload.js'
-import {GONE} from '../../programs/standstill.js'
+import {GONE} from '../../programs/stall.js'
 import {drain} from '../../programs/streams.js'
 import type {Login} from './login.js'
-import {UNREADABLE} from './messages.js'
+import {shortId, UNREADABLE} from './messages.js'
 import type {ResticSnapshot} from './read.js'
 import {identityOf, type SnapshotRecord} from './snapshots.js'
 import type {Writing} from './write.js'
+
+export interface Copy {
+  readonly record: SnapshotRecord
+  /** True if restic found the snapshot there and copied nothing. */
+  readonly wasPresent: boolean
+}
 
 /**
  * Copies a snapshot with `restic copy`, which keeps its signature, and returns the copy. Returns undefined if the payload is not a
  * snapshot, or if one process cannot log in to both repositories.
  */
-export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Async<SnapshotRecord | undefined> {
+export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Async<Copy | undefined> {
   return safeTry(async function* () {
     if (snapshot === undefined || !('record' in snapshot)) return ok(undefined)
     const {record: original, restic: source} = snapshot as ResticSnapshot
@@ -40,7 +46,7 @@ export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Asy
     const copy = (yield* repository.snapshots()).find((other) => identityOf(other) === identityOf(original))
     if (copy === undefined) return fail('task-failed', `${repository.name} has no copy of ${original.id}`)
     uncommitted.add(copy.id)
-    return ok(copy)
+    return ok({record: copy, wasPresent: !copied.value.includes(`snapshot ${shortId(copy.id)} saved`)})
   })
 }
 

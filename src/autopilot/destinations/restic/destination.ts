@@ -3,7 +3,7 @@ import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
-import type {Destination, Listed, Listing, ListOptions} from '../../catalog/destination.js'
+import type {Destination, FileQuery, Listed, Listing, ListOptions} from '../../catalog/destination.js'
 import {unreadable, type Async} from '../../catalog/payload.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../catalog/records.js'
 import {hostLocation, repositoryAddress, repositoryHost, withoutLogin} from '../../settings/location.js'
@@ -15,12 +15,24 @@ import {FileListCache} from './file-list.js'
 import {deleted} from './integrity.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
 import {listFiles, payloadOf, type Reading} from './read.js'
-import {contentsOf, FILES, identityOf, isBackupOf, receiptOf, trustOf, type SnapshotRecord} from './snapshots.js'
+import {
+  COMPLETE,
+  contentsOf,
+  FILES,
+  hasTags,
+  identityOf,
+  INDEXED,
+  isBackupOf,
+  isTampered,
+  receiptOf,
+  trustOf,
+  type SnapshotRecord,
+} from './snapshots.js'
 import {beginUpload} from './upload.js'
 
 /**
- * A restic repository, which stores equal data only once. restic reads local files itself. Everything else is stored as one
- * archive per snapshot.
+ * A restic repository, which stores equal data only once. restic reads local files itself, and other files from a mirror.
+ * Everything else is stored as one archive per snapshot.
  */
 export const resticRepository: DestinationKind = {
   matches: ({destination}) => repositoryAddress(destination.backup) !== undefined,
@@ -47,7 +59,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       .map(() => withoutLogin(address))
   }
 
-  function list({known}: ListOptions): Async<Listing> {
+  function list({batch, known}: ListOptions): Async<Listing> {
     return safeTry(async function* () {
       const site = yield* locate(autopilot, destination, address, false)
       const opened = yield* findRepository(autopilot, site)
@@ -59,16 +71,16 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       if (opened === undefined) return (marker?.check() ?? ok()).map(() => ({...where, replicas: []}))
 
       yield* opened.integrity.scanForListing()
-      const snapshots = (yield* opened.repository.snapshots()).filter((snapshot) => isBackupOf(snapshot, service))
+      const snapshots = (yield* opened.repository.snapshots(batch)).filter((snapshot) => isBackupOf(snapshot, service))
       const key = signingKeyOf(autopilot)
       const damageOf = opened.integrity.damageOf()
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
-        const trust = trustOf(snapshot, key)
+        const recorded = known.find(({id}) => id === snapshot.id)
         return {
           receipt: receiptOf(snapshot, service),
-          isAuthentic: trust === 'signed',
+          isAuthentic: trustOf(snapshot, key) === 'signed',
           objectId: snapshot.id,
-          ...defined({damage: trust === 'changed' ? tampered(snapshot.id) : damageOf(snapshot.id)}),
+          ...defined({damage: isTampered(snapshot, key, recorded) ? tampered(snapshot.id) : damageOf(snapshot.id)}),
         }
       })
       return ok({...where, replicas})
@@ -76,7 +88,8 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
   }
 
   /** @param listing `recent` saves a process, but may not notice that the snapshot was deleted */
-  function lookUp({id}: Receipt, listing: 'fresh' | 'recent'): Async<Lookup> {
+  function lookUp(receipt: Receipt, listing: 'fresh' | 'recent'): Async<Lookup> {
+    const {id} = receipt
     return safeTry(async function* () {
       const opened = yield* find()
       if (opened === undefined) return ok({damage: deleted(id)})
@@ -84,7 +97,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
       const record = snapshots.find((snapshot) => snapshot.id === id && isBackupOf(snapshot, service))
       if (record === undefined) return ok({damage: deleted(id)})
-      return ok(trustOf(record, signingKeyOf(autopilot)) === 'changed' ? {damage: tampered(id)} : {opened, record})
+      return ok(isTampered(record, signingKeyOf(autopilot), receipt) ? {damage: tampered(id)} : {opened, record})
     })
   }
 
@@ -97,14 +110,14 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
     return reading.mapErr(unreadable)
   }
 
-  function files(receipt: Receipt): Async<readonly FileEntry[]> {
+  function files(receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
     return safeTry(async function* () {
       const reading = yield* startReading(receipt, 'recent', () => {})
       const {format, isOpaque} = contentsOf(reading.record, service)
-      if (isOpaque || (format !== FILES && format !== 'tar'))
+      if (isOpaque || ![FILES, INDEXED, 'tar'].includes(format))
         return fail('not-supported', `backup ${receipt.id} is an image, which has no file list`)
-      const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id)
-      return cached === undefined ? listFiles(reading) : ok(cached)
+      const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
+      return cached === undefined ? listFiles(reading, query) : ok(cached)
     })
   }
 
@@ -126,16 +139,25 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       const ids = receipts.map(({id}) => id)
       const snapshots = yield* opened.repository.recentSnapshots(ids)
       const existing = ids.filter((id) =>
-        snapshots.some((snapshot) => snapshot.id === id && isBackupOf(snapshot, service)),
+        snapshots.some((snapshot) => snapshot.id === id && hasTags(snapshot, COMPLETE)),
       )
-      yield* opened.repository.forget(existing, {prune: true})
-      return opened.integrity.scanAfterPrune()
+      return opened.integrity.afterPrune(opened.repository.forget(existing, {prune: true}))
+    })
+  }
+
+  function reclaim(): Async<void> {
+    return find().andThen((opened) => {
+      // A damaged index may have lost packs that are still needed.
+      if (opened === undefined || opened.integrity.damageOf()('') !== undefined) return ok()
+      return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks())
     })
   }
 
   return {
-    accepts: ['tree', 'snapshot', 'stream'],
+    accepts: ['tree', 'fileSet', 'snapshot', 'stream'],
     distance: distanceOf(address),
+    isPooled: true,
+    ...(path.isAbsolute(address) && {folder: address}),
     describe,
     list,
     begin: (label, options) =>
@@ -147,6 +169,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
     files,
     verify,
     delete: remove,
+    reclaim,
     adopt: () => adoptRepository(autopilot, destination, address),
   }
 }

@@ -1,14 +1,15 @@
-import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {createInterface} from 'node:readline'
 import {pipeline} from 'node:stream/promises'
-import {createGunzip, createGzip} from 'node:zlib'
+import {createGunzip, createGzip, deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
+import {collector, type FileQuery} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
 import type {FileEntry} from '../../catalog/records.js'
 import {isWithin} from '../../programs/compose-project.js'
+import {tryFiles} from '../../sources/unpack.js'
 import {parseJson} from './messages.js'
 import type {Restic} from './restic.js'
 import {snapshotSchema, type SnapshotRecord} from './snapshots.js'
@@ -24,7 +25,14 @@ const nodeSchema = z.object({
 /** A line of `restic ls`. */
 export type Node = z.infer<typeof nodeSchema>
 
+export type Entries = AsyncIterable<FileEntry> | Iterable<FileEntry>
+
 const changeSchema = z.object({path: z.string(), modifier: z.string()})
+
+const verboseSchema = z.object({action: z.string(), item: z.string()})
+
+/** Each write to a compressor is a round trip to another thread. */
+const BATCH_SIZE = 1000
 
 /** The restic types that have another name in tar. */
 const TAR_TYPES = new Map([
@@ -33,8 +41,16 @@ const TAR_TYPES = new Map([
   ['chardev', 'character-device'],
 ])
 
-/** Lists everything in a snapshot, including the directories above its paths. Returns the snapshot, which restic prints first. */
-export function listNodes(restic: Restic, id: string, onNode: (node: Node) => void): Async<SnapshotRecord | undefined> {
+/**
+ * Lists a snapshot, and returns the snapshot itself, which restic prints first. The directories above the snapshot's own paths are
+ * included. With `paths`, restic reads only the directories that it needs, and omits those above `paths`.
+ */
+export function listNodes(
+  restic: Restic,
+  id: string,
+  onNode: (node: Node) => void,
+  {isShallow, paths = []}: Pick<FileQuery, 'isShallow' | 'paths'> = {},
+): Async<SnapshotRecord | undefined> {
   let snapshot: SnapshotRecord | undefined
   const onLine = (line: string): void => {
     const node = parseJson(line, nodeSchema)
@@ -42,7 +58,8 @@ export function listNodes(restic: Restic, id: string, onNode: (node: Node) => vo
     else onNode(node)
   }
 
-  return restic.run(['ls', '--json', id], {onLine}).map(() => snapshot)
+  const depth = paths.length === 0 || isShallow ? [] : ['--recursive']
+  return restic.run(['ls', '--json', ...depth, id, ...paths], {onLine}).map(() => snapshot)
 }
 
 /** Converts a node to the entry that tar would list. tar omits sockets, and the directories above `roots`. */
@@ -60,6 +77,35 @@ export function entryOf(
   }
 }
 
+/** Returns the directory that a line of `restic backup --json --verbose=2` reports as new or modified. */
+export function changedDirectory(line: string): string | undefined {
+  const {action, item} = parseJson(line, verboseSchema) ?? {}
+  const isChanged = action === 'new' || action === 'modified'
+  return isChanged && item?.endsWith('/') === true ? item.slice(0, -1) : undefined
+}
+
+/**
+ * Returns the entries of an earlier snapshot that are still valid, by the topmost unchanged directory that contains them.
+ * @param changed includes every directory above a changed one
+ */
+export function unchangedSubtrees(
+  entries: readonly FileEntry[],
+  changed: ReadonlySet<string>,
+): Map<string, FileEntry[]> {
+  const subtrees = new Map<string, FileEntry[]>()
+  for (const entry of entries) {
+    let end = entry.path.indexOf('/', 1)
+    while (end > 0 && changed.has(entry.path.slice(0, end))) end = entry.path.indexOf('/', end + 1)
+    if (end < 0) continue
+    const directory = entry.path.slice(0, end)
+    const subtree = subtrees.get(directory) ?? []
+    subtree.push(entry)
+    subtrees.set(directory, subtree)
+  }
+
+  return subtrees
+}
+
 /** Returns the files whose contents differ between two snapshots. */
 export function modifiedFiles(restic: Restic, earlier: string, later: string): Async<ReadonlySet<string>> {
   const modified = new Set<string>()
@@ -71,50 +117,103 @@ export function modifiedFiles(restic: Restic, earlier: string, later: string): A
   return restic.run(['diff', '--json', earlier, later], {onLine}).map(() => modified)
 }
 
-/**
- * Keeps the file list of a service's newest backup on this machine. The next backup is compared with it, and listing a stream would
- * download all of it. The file has the snapshot ID in its first line, and then one JSON entry per line.
- */
-export class FileListCache {
-  readonly #file: string | undefined
+/** A file list that stays compressed in memory. As objects, 400,000 entries would take 70 MiB for the rest of the backup. */
+export class PackedEntries {
+  length = 0
+  /** Number and total size of the regular files. */
+  files = 0
+  bytes = 0
+  readonly #blocks: Buffer[] = []
+  #last: FileEntry[] = []
 
-  constructor(cacheFolder: string | undefined, service: string) {
-    this.#file = cacheFolder && path.join(cacheFolder, 'restic-files', `${encodeURIComponent(service)}.gz`)
+  push(entry: FileEntry): void {
+    this.length++
+    this.files += Number(entry.type === 'file')
+    this.bytes += entry.sizeBytes ?? 0
+    if (this.#last.push(entry) < BATCH_SIZE) return
+    // zlib returns a slice of a larger buffer.
+    this.#blocks.push(Buffer.from(deflateRawSync(JSON.stringify(this.#last), {level: 1})))
+    this.#last = []
   }
 
-  /** Returns undefined if the list of another snapshot is cached, or if the cache is unreadable. */
-  async read(id: string): Promise<FileEntry[] | undefined> {
-    if (this.#file === undefined) return undefined
-    try {
-      const gunzip = createGunzip().end(await fs.promises.readFile(this.#file))
-      let entries: FileEntry[] | undefined
-      for await (const line of createInterface({input: gunzip})) {
-        if (entries !== undefined) entries.push(JSON.parse(line) as FileEntry)
-        else if (line === id) entries = []
-        else break
-      }
+  *[Symbol.iterator](): Generator<FileEntry> {
+    for (const block of this.#blocks) yield* JSON.parse(inflateRawSync(block).toString()) as FileEntry[]
+    yield* this.#last
+  }
+}
 
-      return entries
+/** Answers a query from a list. Fails with `task-failed` if it cannot be read. */
+export function collectFiles(entries: Entries, query?: FileQuery): Async<readonly FileEntry[]> {
+  return tryFiles('read the list of files', async () => {
+    const {add, files} = collector(query)
+    for await (const entry of entries) add(entry)
+    return files
+  })
+}
+
+/**
+ * Keeps the file lists with which the next backup of a service will be compared: that of the newest backup, and those of the held
+ * ones. Listing a snapshot takes as long as backing it up, and listing a stream downloads all of it. Each file is named after its
+ * snapshot, and has one JSON entry per line.
+ */
+export class FileListCache {
+  readonly #folder: string | undefined
+  readonly #openedAt = Date.now()
+
+  constructor(cacheFolder: string | undefined, service: string) {
+    this.#folder = cacheFolder && path.join(cacheFolder, 'restic-files', encodeURIComponent(service))
+  }
+
+  /** Returns undefined if the list is not cached, or if the cache is unreadable. */
+  async read(id: string, query?: FileQuery): Promise<FileEntry[] | undefined> {
+    if (this.#folder === undefined) return undefined
+    const file = path.join(this.#folder, `${id}.gz`)
+    try {
+      const gunzip = createGunzip().end(await fs.promises.readFile(file))
+      const {add, files} = collector(query)
+      for await (const line of createInterface({input: gunzip})) add(JSON.parse(line) as FileEntry)
+      await markUsed(file)
+      return files
     } catch {
       return undefined
     }
   }
 
-  /** Ignores errors, because the list can be read from the repository instead. */
-  async write(id: string, entries: readonly FileEntry[]): Promise<void> {
-    if (this.#file === undefined) return
-    function* lines(): Generator<string> {
-      yield `${id}\n`
-      for (const entry of entries) yield `${JSON.stringify(entry)}\n`
+  /**
+   * Adds a list, and removes those that nobody has read since this object was created. Ignores errors, because a list can be read
+   * from the repository instead.
+   */
+  async write(id: string, entries: Entries): Promise<void> {
+    if (this.#folder === undefined) return
+    async function* lines(): AsyncGenerator<string> {
+      let batch: string[] = []
+      for await (const entry of entries) {
+        if (batch.push(`${JSON.stringify(entry)}\n`) < BATCH_SIZE) continue
+        yield batch.join('')
+        batch = []
+      }
+
+      yield batch.join('')
     }
 
-    const temporary = `${this.#file}.${randomBytes(4).toString('hex')}.tmp`
+    const file = path.join(this.#folder, `${id}.gz`)
+    const temporary = `${file}.tmp`
     try {
-      await fs.promises.mkdir(path.dirname(this.#file), {recursive: true, mode: 0o700})
-      await pipeline(lines(), createGzip(), fs.createWriteStream(temporary, {flags: 'wx', mode: 0o600}))
-      await fs.promises.rename(temporary, this.#file)
+      await fs.promises.mkdir(this.#folder, {recursive: true, mode: 0o700})
+      for (const name of await fs.promises.readdir(this.#folder)) {
+        const other = path.join(this.#folder, name)
+        if (Math.round((await fs.promises.stat(other)).mtimeMs) < this.#openedAt) await fs.promises.unlink(other)
+      }
+
+      await pipeline(lines(), createGzip({level: 1}), fs.createWriteStream(temporary, {flags: 'wx', mode: 0o600}))
+      await fs.promises.rename(temporary, file)
+      await markUsed(file)
     } catch {
       await fs.promises.unlink(temporary).catch(() => {})
     }
   }
+}
+
+async function markUsed(file: string): Promise<void> {
+  await fs.promises.utimes(file, new Date(), new Date()).catch(() => {})
 }

@@ -1,3 +1,4 @@
+import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Result, ResultAsync} from 'neverthrow'
@@ -13,6 +14,9 @@ import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 const DAMAGED = 'damaged'
 const DAMAGED_SNAPSHOTS = 'backups.json'
 const MAX_LIST_BYTES = 2 ** 24
+/** restic ignores this file, too. */
+const RESERVE = 'homelab.reserve'
+const LOCKS_BYTES = 2 ** 16
 
 /** A pack, index or snapshot file. Its name is its SHA-256. */
 export interface StoredFile {
@@ -44,6 +48,11 @@ export class RepositoryFolder {
     return path.join(this.root, ...this.subfolders)
   }
 
+  /** The folder for damaged files, which `setAside` creates. */
+  get damagedPath(): string {
+    return path.join(this.path, DAMAGED)
+  }
+
   /** Opens the repository's folder or a subfolder. Throws filesystem errors, and returns undefined if it does not exist. */
   within<T>(subfolders: readonly string[], use: (folder: SharedFolder) => T): T | undefined {
     return SharedFolder.open(this.root, ...this.subfolders, ...subfolders)?.closeAfter(use)
@@ -68,6 +77,25 @@ export class RepositoryFolder {
     }
   }
 
+  /**
+   * Keeps a file that takes the space for a prune. restic can delete nothing on a full disk, because it first writes a lock and a
+   * new index. Errors are ignored, since a backup may still fit.
+   */
+  keepReserve(): void {
+    this.#attempt('write to', () => {
+      const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
+      this.within([], (folder) => {
+        if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
+        // Random text takes its space on a compressing filesystem, too. Twice the size lasts while the index grows.
+        folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
+      })
+    })
+  }
+
+  releaseReserve(): void {
+    this.#attempt('write to', () => this.within([], (folder) => folder.remove(RESERVE)))
+  }
+
   scan(): Result<ScannedFile[], Failure> {
     return this.#attempt('read', () => {
       const prefixes = this.within(['data'], (data) => data.names().filter((name) => /^[\da-f]{2}$/.test(name))) ?? []
@@ -77,6 +105,11 @@ export class RepositoryFolder {
         ...this.#filesIn('snapshots'),
       ]
     })
+  }
+
+  /** Returns the ctime of each snapshot file, in ms, by its ID. */
+  snapshotFiles(): Result<Map<string, number>, Failure> {
+    return this.#attempt('read', () => new Map(this.#filesIn('snapshots').map(({changedAt, id}) => [id, changedAt])))
   }
 
   /** Reads files from the medium, and returns the damaged ones. Files that another process has pruned are skipped. */

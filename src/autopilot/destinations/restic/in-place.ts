@@ -4,8 +4,9 @@ import {fail, failure} from '../../../domain/failure.js'
 import type {Async, Sink} from '../../catalog/payload.js'
 import {isWithin} from '../../programs/compose-project.js'
 import type {Programs} from '../../programs/program.js'
-import {sha256Of} from '../../programs/streams.js'
+import {sha256Of, type Chunks} from '../../programs/streams.js'
 import {exactly, listTar} from '../../programs/tar.js'
+import {parentsOf} from '../../sources/restore-part.js'
 import {foreignFile} from '../../sources/unpack.js'
 import type {Node} from './file-list.js'
 import type {Restic} from './restic.js'
@@ -19,20 +20,24 @@ const INVALID = /\uFFFD+/g
 interface Tree {
   readonly service: string
   readonly id: string
+  /** The file or directory to restore; `/` for all of them. */
+  readonly path: string
   readonly restic: Restic
   readonly programs: Programs
   list(onNode: (node: Node) => void): Async<unknown>
-  /** Reads all data as a tar archive. */
+  /** Reads a directory as a tar archive, and a regular file as it is. */
   read(sink: Sink): Async<void>
 }
 
 interface Plan {
   readonly roots: readonly string[]
+  /** The directory that restic restores into. restic does not touch the directories above it. */
+  readonly base: string
   /** The regular files, in the order in which restic restores them. */
   readonly files: string[]
   /** Symbolic links, FIFOs and devices. */
   readonly special: Node[]
-  /** The directories above the roots. */
+  /** The directories above the roots, from `base` downwards. */
   readonly ancestors: string[]
   /** The targets of the snapshot's symbolic links. */
   readonly linkTargets: Map<string, string>
@@ -45,6 +50,11 @@ export function sparseOption(restic: Restic): Async<string[]> {
   return ResultAsync.fromSafePromise(restic.isAtLeast(15)).map((isSupported) => (isSupported ? ['--sparse'] : []))
 }
 
+/** Returns the option that limits a restore to one file or directory, given by its absolute path. */
+export function includeOption(path: string): string[] {
+  return path === '/' ? [] : [`--include=${exactly(path)}`]
+}
+
 /**
  * Reads a snapshot without changing anything, and returns the step that overwrites the original files. Fails with `refused` if
  * restic would write outside of `roots`.
@@ -53,24 +63,38 @@ export function prepareOverwrite(roots: readonly string[], tree: Tree): Async<()
   return safeTry(async function* () {
     const plan = yield* planRestore(roots, tree)
     // restic would overwrite a file before it notices that the file's data is damaged.
-    yield* tree.read((bytes) =>
-      listTar(bytes, ({link, path, sha256, type}) => {
-        if (type === 'symlink' && link !== undefined) plan.linkTargets.set(path, link)
-        if (sha256 !== undefined && (statsOf(path)?.nlink ?? 0) > 1) plan.checksums.set(path, sha256)
-      }),
-    )
+    if (!plan.special.some(({path}) => path === tree.path)) yield* tree.read((bytes) => readData(bytes, plan, tree))
     return ok(() => overwrite(plan, tree))
+  })
+}
+
+async function readData(bytes: Chunks, {checksums, files, linkTargets}: Plan, tree: Tree): Promise<void> {
+  if (files[0] === tree.path) {
+    checksums.set(tree.path, await sha256Of(bytes))
+    return
+  }
+
+  await listTar(bytes, ({link, path, sha256, type}) => {
+    if (type === 'symlink' && link !== undefined) linkTargets.set(path, link)
+    if (sha256 !== undefined && (statsOf(path)?.nlink ?? 0) > 1) checksums.set(path, sha256)
   })
 }
 
 function planRestore(roots: readonly string[], tree: Tree): Async<Plan> {
   return safeTry(async function* () {
-    const plan: Plan = {roots, files: [], special: [], ancestors: [], linkTargets: new Map(), checksums: new Map()}
+    const parents = parentsOf(tree.path)
+    // Starting at an existing parent keeps restic from resetting the ACLs and times of all parents.
+    const canStartBelowRoot = await tree.restic.isAtLeast(17)
+    const base = (canStartBelowRoot ? parents.findLast((folder) => statsOf(folder) !== undefined) : undefined) ?? '/'
+    const ancestors = parents.filter((folder) => isWithin(folder, base))
+    const plan: Plan = {roots, base, files: [], special: [], ancestors, linkTargets: new Map(), checksums: new Map()}
+    let nodes = 0
     const currentLinks = new Set(yield* findOnDisk(roots, 'l', tree))
     let outside: string | undefined
     let newLink: string | undefined
     yield* tree.list((node) => {
       const {path, type} = node
+      nodes++
       const isInside = roots.some((root) => isWithin(path, root))
       if (!isInside && type === 'dir' && roots.some((root) => isWithin(root, path))) plan.ancestors.push(path)
       else if (!isInside) outside ??= path
@@ -79,6 +103,7 @@ function planRestore(roots: readonly string[], tree: Tree): Async<Plan> {
       else if (type !== 'dir' && type !== 'socket') plan.special.push(node)
     })
 
+    if (nodes === 0) return fail('not-found', `the backup has no ${tree.path}`)
     // Anyone who can write to the repository could have added such a file.
     if (outside !== undefined) return err(foreignFile(outside, tree.service))
 
@@ -112,14 +137,23 @@ function overwrite(plan: Plan, tree: Tree): Async<void> {
     for (const file of obstacles) if (!kept.has(file)) await fs.promises.unlink(file).catch(() => {})
 
     const ancestors = plan.ancestors.map((folder) => ({folder, before: statsOf(folder, fs.statSync)}))
-    const restore = ['restore', id, '--target', '/', ...(yield* sparseOption(restic))]
+    const {base} = plan
+    const snapshot = base === '/' ? id : `${id}:${base}`
+    const restore = ['restore', snapshot, '--target', base, ...(yield* sparseOption(restic))]
+    const included = includeOption(belowBase(tree.path, plan))
+    // restic does not accept --exclude together with --include.
+    const skip = included.length === 0 ? '--exclude=' : '--include=!'
     const restored = await restic
-      .run([...restore, ...[...kept].map((link) => `--exclude=${exactly(link)}`)])
+      .run([...restore, ...included, ...[...kept].map((link) => skip + exactly(belowBase(link, plan)))])
       .andThen(() => restoreMissing(plan, tree, restore))
     // restic gives the directories above the roots the owner and mode that they had in the snapshot.
     const reset = Result.combine(ancestors.map(({before, folder}) => resetAttributes(folder, before)))
     return restored.andThen(() => reset).map(() => undefined)
   })
+}
+
+function belowBase(file: string, {base}: Plan): string {
+  return base === '/' ? file : file.slice(base.length)
 }
 
 /**
@@ -147,7 +181,9 @@ function restoreMissing(plan: Plan, tree: Tree, restore: readonly string[]): Asy
     const missing = yield* missingFiles(plan, tree)
     if (missing.length === 0) return ok()
     for (let start = 0; start < missing.length; start += MAX_NAMES) {
-      const patterns = missing.slice(start, start + MAX_NAMES).map((file) => exactly(file).replaceAll(INVALID, '*'))
+      const patterns = missing
+        .slice(start, start + MAX_NAMES)
+        .map((file) => exactly(belowBase(file, plan)).replaceAll(INVALID, '*'))
       yield* tree.restic.run([...restore, ...patterns.map((pattern) => `--include=${pattern}`)])
     }
 

@@ -1,21 +1,21 @@
-import {err, ok, safeTry} from 'neverthrow'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {err, errAsync, ok, okAsync, safeTry} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Damage} from '../../catalog/records.js'
-import {check, checkSlices, listPacks, readChanged, readNewPacks, type Checked} from './checks.js'
+import {check, checkSlices, readChanged} from './checks.js'
 import type {CheckMemory} from './memory.js'
-import {shortId} from './messages.js'
+import {shortId, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
-import {completeness} from './repair.js'
-import type {Repository} from './repository.js'
+import {checkRemote, checkWritten, listPacks, readNewPacks} from './read-back/remote.js'
+import {completeness, type Checked} from './repair.js'
 
 const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
 
 /**
- * Finds and remembers damage in a repository, and repairs local repositories. Damage is recorded and then reported by `damageOf`.
- * The methods fail only if a check could not run, except for `prepareWrite` and `readBack`.
+ * Finds, remembers and repairs damage in a repository. Damage is recorded and then reported by `damageOf`. The methods fail only if a
+ * check could not run, except for `prepareWrite`, `readBack` and `confirmStored`.
  */
 export class Integrity {
   readonly #checked: Checked
@@ -25,30 +25,48 @@ export class Integrity {
   #full: Async<void> | undefined
 
   constructor(
-    repository: Repository,
-    memory: CheckMemory,
+    checked: Checked,
     private readonly clock: Clock,
   ) {
-    this.#checked = {repository, memory}
+    this.#checked = checked
+  }
+
+  /** A local repository has the list itself, so that it survives the loss of the state database. */
+  get #ledger(): Pick<CheckMemory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
+    return this.#checked.repository.folder ?? this.#checked.memory
+  }
+
+  /** Grows whenever any process records damage. */
+  get damageCount(): number {
+    return this.#checked.memory.damageCount
   }
 
   /** Returns a function that reports the known damage of a snapshot. */
   damageOf(): (id: string) => Damage | undefined {
-    const {memory, repository, unread} = this.#checked
-    const damaged = repository.folder?.damagedSnapshots()
+    const {memory, unread} = this.#checked
+    const damaged = this.#ledger.damagedSnapshots()
     const general = memory.damage === 'yes' ? damageMessage(this.#checked) : unread
     return (id) => {
-      if (damaged?.has(id) === true) return lostData(id)
+      if (damaged.has(id)) return lostData(id)
       return general === undefined ? undefined : {message: general, isUncertain: true}
     }
+  }
+
+  /** Returns the IDs of the snapshots that have lost data. */
+  damagedSnapshots(): ReadonlySet<string> {
+    return this.#ledger.damagedSnapshots()
   }
 
   /** Records that a snapshot could not be read. The repair comes later, because it removes packs that a second attempt may use. */
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
-    memory.recordDamage(cause)
+    const damaged = this.#ledger.damagedSnapshots()
+    // Searching a remote repository means downloading it, which known damage does not justify again.
+    const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
+    if (!isExplained) memory.recordDamage(cause)
+    this.#checked.isComplete = false
     // On a read-only disk this fails, and all snapshots stay suspect.
-    repository.folder?.setDamagedSnapshots([...repository.folder.damagedSnapshots(), id])
+    this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
   /** Reads the files of a local repository that have changed since the last scan. Runs once. */
@@ -56,73 +74,137 @@ export class Integrity {
     return (this.#listing ??= this.#run(() => readChanged(this.#checked, 'listing')))
   }
 
-  /** Reads the packs that restic rewrote while pruning a local repository. */
-  scanAfterPrune(): Async<void> {
-    return this.#run(() => readChanged(this.#checked, 'pruned'))
+  /** Reads the packs and indexes that a prune has rewritten. A prune reads old data too, so its failure may have revealed damage. */
+  afterPrune(pruned: Async<void>): Async<void> {
+    const {memory, repository} = this.#checked
+    const isNewDamage = ({message}: Failure): boolean =>
+      UNREADABLE.test(message) && memory.damage === 'no' && this.damagedSnapshots().size === 0
+    return pruned
+      .orElse((failed) => {
+        if (!isNewDamage(failed)) return err(failed)
+        return repository.confirmPresent().andThen(() => {
+          memory.recordDamage(failed.message)
+          return err(failed)
+        })
+      })
+      .andThen(() => this.#readRewritten())
+  }
+
+  #readRewritten(): Async<void> {
+    const checked = this.#checked
+    if (checked.repository.folder !== undefined) return this.#run(() => readChanged(checked, 'pruned'))
+    return this.#run(() =>
+      safeTry(async function* () {
+        yield* readNewPacks(checked, 'pruned')
+        if (yield* checkWritten(checked)) return ok()
+        const newest = (yield* checked.repository.recentSnapshots()).at(-1)
+        const isIntact = newest === undefined || (yield* completeness(checked, newest.id)) === 'complete'
+        return isIntact ? ok() : checkRemote(checked, 'none')
+      }),
+    )
   }
 
   /** Checks the repository, and returns the damage of a snapshot. */
   verify(id: string, depth: 'full' | 'routine'): Async<Damage | undefined> {
+    const isProven = (): boolean =>
+      depth === 'routine' && this.#checked.isComplete === true && !this.damagedSnapshots().has(id)
     return this.#check(depth)
-      .andThen(() => this.checkSnapshot(id))
+      .andThen(() => (isProven() ? ok(undefined) : this.checkSnapshot(id)))
       .map((damage) => damage ?? this.damageOf()(id))
   }
 
   /** Checks that the index has all the data of a snapshot. A snapshot recovers if a later backup stores its lost data again. */
   checkSnapshot(id: string): Async<Damage | undefined> {
-    const {memory, repository} = this.#checked
-    const {folder} = repository
+    const checked = this.#checked
+    const {memory, repository} = checked
+    const ledger = this.#ledger
     return this.#queue.add(() =>
       safeTry(async function* () {
-        const found = yield* completeness(repository, id)
+        const found = yield* completeness(checked, id)
         if (found === 'deleted') return ok(deleted(id))
-        const damaged = folder?.damagedSnapshots() ?? new Set()
+        const damaged = ledger.damagedSnapshots()
         if (found === 'complete') {
           // Before the repair, the index still lists the data in damaged packs.
-          if (memory.damage === 'no' && damaged.delete(id)) folder?.setDamagedSnapshots(damaged)
+          if (memory.damage === 'no' && damaged.delete(id)) ledger.setDamagedSnapshots(damaged)
           return ok(undefined)
         }
 
-        const isRecorded = damaged.has(id) || folder?.setDamagedSnapshots([...damaged, id]).isOk() === true
-        if (!isRecorded) memory.recordDamage(lostData(id).message)
+        if (damaged.has(id)) return ok(lostData(id))
+        checked.isComplete = false
+        ledger.setDamagedSnapshots([...damaged, id])
+        const cause = lostData(id).message
+        if (repository.folder === undefined) memory.recordDamagedPacks(cause, memory.damagedPacks ?? [])
+        else if (!ledger.damagedSnapshots().has(id)) memory.recordDamage(cause)
         return ok(lostData(id))
       }),
     )
   }
 
-  /** Fails with `check-failed` if there is unrepaired damage, because new backups would reuse the damaged data. */
+  /**
+   * Runs the routine check. Fails with `check-failed` if a local repository could not be repaired. A damaged remote one still receives
+   * backups, because a repair may be impossible there for weeks, and most of their files can be restored.
+   */
   prepareWrite(): Async<void> {
     const checked = this.#checked
     return this.#check('routine').andThen(() =>
-      safeTry(async function* () {
-        if (checked.memory.damage !== 'no') {
-          return fail('check-failed', damageMessage(checked), {
-            hint: `New backups would refer to the damage. To repair it: ${TROUBLESHOOTING}`,
-          })
-        }
-
-        if (checked.repository.folder === undefined) checked.knownPacks ??= yield* listPacks(checked.repository)
-        return ok()
-      }),
+      this.#queue.add(() =>
+        safeTry(async function* () {
+          const {memory, repository} = checked
+          if (repository.folder !== undefined) return memory.damage === 'no' ? ok() : err(unrepaired(checked))
+          if (!memory.knowsPacks) memory.setReadPacks(yield* listPacks(checked))
+          return ok()
+        }),
+      ),
     )
   }
 
-  /** Reads what was written since `prepareWrite`. Fails with `check-failed` if that found damage. */
+  /** Reads the data that was never read back. Fails with `check-failed` if that found damage in a local repository. */
   readBack(): Async<void> {
     const checked = this.#checked
     return this.#queue.add(() =>
       safeTry(async function* () {
         const {folder, name} = checked.repository
-        if (folder === undefined) yield* readNewPacks(checked)
-        else if ((yield* readChanged(checked, 'routine')).length > 0) return err(damagedWrite(name))
-        return checked.memory.damage === 'no' ? ok() : fail('check-failed', damageMessage(checked))
+        if (folder === undefined) return readNewPacks(checked, 'written')
+        if ((yield* readChanged(checked, 'routine')).length > 0) return err(damagedWrite(name))
+        return checked.memory.damage === 'no' ? ok() : err(unrepaired(checked))
       }),
     )
   }
 
   /**
+   * Confirms that a new snapshot is readable and has all of its data. Fails with `check-failed` otherwise.
+   * @param damageCount from the start of the upload. A repair since then may have removed data that the snapshot needs.
+   */
+  confirmStored(id: string, damageCount: number): Async<void> {
+    const checked = this.#checked
+    const {memory, repository} = checked
+    const {folder} = repository
+    // Known damage would fail this check too. `requireIntact` reports it without discarding the snapshot.
+    const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
+    const isDamaged = safeTry(
+      async function* (this: Integrity) {
+        if (isLeftAlone()) return ok(false)
+        if (folder !== undefined && (yield* folder.findDamaged([{id, kind: 'snapshots'}])).length > 0) return ok(true)
+        const isProven =
+          folder === undefined
+            ? yield* this.#queue.add(() => checkWritten(checked))
+            : memory.damageCount === damageCount
+        return isProven || isLeftAlone() ? ok(false) : this.checkSnapshot(id).map((damage) => damage !== undefined)
+      }.bind(this),
+    )
+    return isDamaged.andThen((found) =>
+      repository.checkMarker().andThen(() => (found ? err(damagedWrite(repository.name)) : ok())),
+    )
+  }
+
+  /** Fails with `check-failed` while the repository has unrepaired damage, to which a new snapshot may refer. */
+  requireIntact(): Async<void> {
+    return this.#checked.memory.damage === 'yes' ? errAsync(unrepaired(this.#checked)) : okAsync()
+  }
+
+  /**
    * Checks the structure and reads data once, because restic does not notice damaged packs otherwise. Then reads changed files.
-   * @param depth `full` reads all data; `routine` reads the slices of today and of missed days
+   * @param depth `full` reads all data; `routine` reads the slices that are due
    */
   #check(depth: 'full' | 'routine'): Async<void> {
     const checked = this.#checked
@@ -151,9 +233,17 @@ export function deleted(id: string): Damage {
   return {message: `backup ${id} does not exist any more`}
 }
 
-export function damagedWrite(repository: string): Failure {
+function damagedWrite(repository: string): Failure {
   return failure('check-failed', `what was written to ${repository} is damaged`, {
     hint: 'Its disk may be failing. The next backup stores the data again',
+  })
+}
+
+function unrepaired(checked: Checked): Failure {
+  const automatic =
+    'The automatic repair needs permission to delete files, and restic 0.17 or newer for a remote repository'
+  return failure('check-failed', damageMessage(checked), {
+    hint: `New backups may refer to the damage. ${automatic}. To repair it yourself: ${TROUBLESHOOTING}`,
   })
 }
 

@@ -13,6 +13,14 @@ import {RepositoryFolder} from './folder.js'
 
 const MAX_PASSWORD_BYTES = 4096
 const PASSWORD_INSIDE = 'homelab.password'
+/**
+ * The pack size for remote repositories. Reading a pack back takes one process, which costs as much CPU as uploading 50 MB. restic's
+ * default is 16 MiB.
+ */
+const REMOTE_PACK_MIB = 64
+const DEFAULT_PACK_MIB = 16
+/** restic holds one pack in memory for each connection to S3, and opens five by default. */
+export const FEW_CONNECTIONS = ['-o', 's3.connections=2']
 
 /** The environment variables that open a repository. The address is one of them, because any user can read arguments. */
 export type Login = Readonly<Record<string, string>>
@@ -30,7 +38,11 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
     if (address === undefined) return fail('config-invalid', `${destination.name} has no restic repository`)
     // A destination with its own variables must not receive the secrets of other storages.
     const variables = yield* backup.variables?.() ?? ok(autopilot.installation.storageVariables)
-    const login = (password: string): Login => ({...variables, RESTIC_PASSWORD: password, RESTIC_REPOSITORY: address})
+    const login = (password: string): Login => ({
+      ...variables,
+      RESTIC_PASSWORD: password,
+      RESTIC_REPOSITORY: address,
+    })
     if (backup.repositoryPassword !== undefined) return ok(login((yield* await backup.repositoryPassword()).reveal()))
 
     const folder = RepositoryFolder.of(backup)
@@ -43,6 +55,12 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
     yield* openMarkedFolder(folder.root, destination, autopilot, {create: true})
     return generatedPassword(folder, address, yield* folder.hasRepository()).map(login)
   })
+}
+
+/** Returns the usual size of the packs that a command reads, in bytes. A copy reads those of its source. */
+export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: size}: Login): number {
+  const isFromLocal = source !== undefined && path.isAbsolute(source)
+  return ((isFromLocal ? undefined : Number(size)) || DEFAULT_PACK_MIB) * 2 ** 20
 }
 
 /** Returns the path of the generated password, for messages. */
@@ -101,4 +119,9 @@ function isMountPoint(folder: string): boolean {
   const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)
   const own = device(folder)
   return own !== undefined && own !== device(path.dirname(folder))
+}
+
+/** Adds the settings that a repository gets unless the user has set them. They are not needed to open it. */
+export function withDefaults(login: Login, address: string): Login {
+  return path.isAbsolute(address) ? login : {RESTIC_PACK_SIZE: String(REMOTE_PACK_MIB), ...login}
 }

@@ -1,5 +1,16 @@
 import {createHash} from 'node:crypto'
+import * as z from 'zod/mini'
 import type {AutopilotState} from '../../state/state.js'
+import {parseJson} from './messages.js'
+import {rotationSchema, type Rotation} from './read-back/slices.js'
+
+/** Enough hex digits of an ID to tell the packs of a repository apart. The list for 1 TB then has about 200 kB. */
+const PACK_DIGITS = 12
+const idsSchema = z.array(z.string())
+const damagedPacksSchema = z.array(z.object({id: z.string(), isForged: z.optional(z.literal(true))}))
+
+/** A forged pack has the right checksum, but other data than the index claims. */
+export type DamagedPack = z.infer<typeof damagedPacksSchema>[number]
 
 type Store = Pick<AutopilotState, 'lastTime' | 'rootId' | 'setLastTime' | 'setRootId'>
 
@@ -33,17 +44,84 @@ export class CheckMemory {
     return this.state.rootId(`${this.key} cause`) ?? 'a check found errors'
   }
 
+  /** How often damage was recorded. It tells an upload about damage that another one has repaired in the meantime. */
+  get damageCount(): number {
+    return this.#read('damage count', z.int()) ?? 0
+  }
+
+  /** Records damage that may be anywhere, so that the next check reads everything. */
   recordDamage(cause: string): void {
+    this.#write('damage count', this.damageCount + 1)
+    this.#write('damaged packs', null)
     this.damage = 'yes'
     this.state.setRootId(`${this.key} cause`, cause)
   }
 
-  /** The last day whose slice of the data was read, in days since 1970. */
-  get sliceDay(): number | undefined {
+  /** Records damage in a remote repository that needs no complete read, unless earlier damage does. */
+  recordDamagedPacks(cause: string, packs: readonly DamagedPack[]): void {
+    const isLocated = this.damagedPacks !== undefined
+    this.recordDamage(cause)
+    if (isLocated) this.damagedPacks = packs
+  }
+
+  /** The damaged packs of a remote repository; undefined if only a complete read can find them. */
+  get damagedPacks(): readonly DamagedPack[] | undefined {
+    return this.damage === 'no' ? [] : this.#read('damaged packs', damagedPacksSchema)
+  }
+
+  set damagedPacks(packs: readonly DamagedPack[]) {
+    this.#write('damaged packs', packs)
+  }
+
+  /** Returns the IDs of the snapshots in a remote repository that have lost data. */
+  damagedSnapshots(): Set<string> {
+    return new Set(this.#read('damaged snapshots', idsSchema))
+  }
+
+  setDamagedSnapshots(ids: Iterable<string>): void {
+    this.#write('damaged snapshots', [...new Set(ids)])
+  }
+
+  /** False until the packs of a remote repository were listed for the first time. */
+  get knowsPacks(): boolean {
+    return this.#read('packs', idsSchema) !== undefined
+  }
+
+  get readPackCount(): number {
+    return this.#read('packs', idsSchema)?.length ?? 0
+  }
+
+  /** Returns the packs that were not read back yet. Packs from before the first listing are left to the slices. */
+  unreadPacks(ids: readonly string[]): string[] {
+    const read = this.#read('packs', idsSchema)
+    const known = new Set(read)
+    return read === undefined ? [] : ids.filter((id) => !known.has(id.slice(0, PACK_DIGITS)))
+  }
+
+  setReadPacks(ids: readonly string[]): void {
+    this.#write('packs', ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
+  }
+
+  /** Forgets what was known about another repository at the same address. */
+  reset(): void {
+    this.damage = 'no'
+    for (const name of ['damaged snapshots', 'packs', 'rotation']) this.#write(name, null)
+  }
+
+  get rotation(): Rotation | undefined {
+    return this.#read('rotation', rotationSchema)
+  }
+
+  set rotation(rotation: Rotation) {
+    this.#write('rotation', rotation)
+  }
+
+  /** The last day on which the routine check finished, in days since 1970. */
+  get checkDay(): number | undefined {
     return this.state.lastTime(`${this.key} day`)
   }
 
-  set sliceDay(day: number) {
+  set checkDay(day: number) {
     this.state.setLastTime(`${this.key} day`, day)
   }
 
@@ -58,5 +136,14 @@ export class CheckMemory {
   set lastScan({fileCount, readUntil}: {readonly readUntil: number; readonly fileCount: number}) {
     this.state.setLastTime(`${this.key} read`, readUntil)
     this.state.setLastTime(`${this.key} files`, fileCount)
+  }
+
+  #read<T>(name: string, schema: z.ZodMiniType<T>): T | undefined {
+    return parseJson(this.state.rootId(`${this.key} ${name}`) ?? '', schema)
+  }
+
+  #write(name: string, value: unknown): void {
+    const text = JSON.stringify(value)
+    if (text !== this.state.rootId(`${this.key} ${name}`)) this.state.setRootId(`${this.key} ${name}`, text)
   }
 }

@@ -21,9 +21,14 @@ export const UNREADABLE =
 export const FOUND_DAMAGE =
   /Fatal: (?:repository contains errors|LoadIndex returned errors)|^pack [\da-f]+: (?:does not exist|unexpected file size)/m
 
+/** `restic check` could not load an index, and has checked nothing else. */
+export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repository index is damaged/
+
+/** `restic check` found a damaged pack or index. Its other errors are about snapshots that have lost data. */
+export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
+
 /** `restic check` found a pack whose checksum may be right, but which has other data than the index claims. */
-export const FORGED_PACK =
-  /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
+const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
 
 /** Parses JSON that restic printed. Returns undefined for any other text. */
 export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefined {
@@ -37,6 +42,11 @@ export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefi
 /** Returns the abbreviated IDs of the files and snapshots that a message mentions. */
 export function shortIdsIn(text: string): Set<string> {
   return new Set(text.match(/\b[\da-f]{8,64}\b/g)?.map((id) => shortId(id)))
+}
+
+/** Returns the abbreviated IDs of the packs in which `restic check` found other data than the index claims. */
+export function forgedPacks(report: string): Set<string | undefined> {
+  return new Set([...report.matchAll(FORGED_PACK)].map(([, id]) => id))
 }
 
 export function shortId(id: string): string {

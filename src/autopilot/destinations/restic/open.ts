@@ -1,3 +1,4 @@
+import path from 'node:path'
 import {err, ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
@@ -5,9 +6,10 @@ import type {DestinationSettings} from '../../settings/settings.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
 import {Integrity} from './integrity.js'
-import {repositoryLogin} from './login.js'
+import {repositoryLogin, withDefaults} from './login.js'
 import {CheckMemory, stateKey} from './memory.js'
 import {Queue} from './queue.js'
+import {CheckCache} from './read-back/cache.js'
 import {Repository, type Site} from './repository.js'
 
 /** An existing repository, with the checks that run once per `Autopilot` instance. */
@@ -81,7 +83,7 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     // Adopting the same repository again must not erase its known damage.
     if (id === state.rootId(key)) return ok()
     state.setRootId(key, id)
-    new CheckMemory(state, key).damage = 'no'
+    new CheckMemory(state, key).reset()
     autopilot.part(Repositories).opened.delete(key)
     return ok()
   })
@@ -106,14 +108,19 @@ function connect(autopilot: Autopilot, site: Site): Async<OpenRepository | undef
 }
 
 function newRepository(autopilot: Autopilot, site: Site): Async<Repository> {
-  return repositoryLogin(autopilot, site.destination).map((login) => new Repository(site, login, autopilot))
+  return repositoryLogin(autopilot, site.destination).map(
+    (login) => new Repository(site, withDefaults(login, site.address), autopilot),
+  )
 }
 
 function register(autopilot: Autopilot, site: Site, repository: Repository, id: string | undefined): OpenRepository {
   const {state, timing} = autopilot
   const key = memoryKey(autopilot, site)
   if (id !== undefined && id !== state.rootId(key)) state.setRootId(key, id)
-  const opened = {repository, integrity: new Integrity(repository, new CheckMemory(state, key), timing), id}
+  const {cacheFolder} = autopilot.installation
+  const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
+  const checked = {repository, destination: site.destination, memory: new CheckMemory(state, key), cache}
+  const opened = {repository, integrity: new Integrity(checked, timing), id}
   autopilot.part(Repositories).opened.set(key, opened)
   return opened
 }

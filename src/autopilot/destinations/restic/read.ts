@@ -1,15 +1,18 @@
-import {err, errAsync, ok, okAsync, safeTry} from 'neverthrow'
+import {err, errAsync, okAsync, safeTry} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {collector, type FileQuery} from '../../catalog/destination.js'
 import {unreadable, type Async, type Payload, type Sink, type Snapshot} from '../../catalog/payload.js'
 import type {Damage, FileEntry} from '../../catalog/records.js'
 import type {Programs} from '../../programs/program.js'
+import {drain} from '../../programs/streams.js'
 import {filesInTar} from '../../sources/unpack.js'
-import {entryOf, listNodes} from './file-list.js'
-import {prepareOverwrite, sparseOption} from './in-place.js'
+import {entryOf, listNodes, type Node} from './file-list.js'
+import {includeOption, prepareOverwrite, sparseOption} from './in-place.js'
 import {UNREADABLE} from './messages.js'
+import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
 import type {Restic} from './restic.js'
-import {contentsOf, FILES, streamFile, type SnapshotRecord} from './snapshots.js'
+import {contentsOf, FILES, INDEXED, streamFile, type SnapshotRecord} from './snapshots.js'
 
 /** The payload form that this driver offers. Another repository needs both fields to copy the snapshot. */
 export interface ResticSnapshot extends Snapshot {
@@ -31,25 +34,28 @@ export function payloadOf(reading: Reading, programs: Programs): Payload {
   const contents = contentsOf(record, service)
   const read = (sink: Sink): Async<readonly string[]> => dump(reading, sink).map(() => [])
   const snapshot: ResticSnapshot = {record, restic}
+  if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
 
   const files: Snapshot['files'] = {
-    extract: (folder) =>
+    extract: (folder, path = '/') =>
       sparseOption(restic)
-        .andThen((sparse) => restic.run(['restore', record.id, '--target', folder, ...sparse]))
+        .andThen((sparse) => restic.run(['restore', record.id, '--target', folder, ...sparse, ...includeOption(path)]))
         .map(() => undefined)
         .orElse((failed) => explain(reading, failed, folder)),
-    prepareOverwrite: (roots) =>
+    prepareOverwrite: (roots, path = '/') =>
       prepareOverwrite(roots, {
         service,
         id: record.id,
+        path,
         restic,
         programs,
-        list: (onNode) => listNodes(restic, record.id, onNode).orElse((failed) => explain(reading, failed)),
+        list: (onNode) =>
+          listNodes(restic, record.id, onNode, {paths: [path]}).orElse((failed) => explain(reading, failed)),
         read: (sink) =>
-          // The names of some extended attributes do not fit into a tar archive.
-          dump(reading, sink).orElse((failed) =>
-            failed.message.includes('cannot encode header') ? checkAllData(reading) : err(failed),
+          // The names of some extended attributes do not fit into a tar archive. A zip archive has none, but reads the same data.
+          dump(reading, sink, path).orElse((failed) =>
+            failed.message.includes('cannot encode header') ? dump(reading, drain, path, 'zip') : err(failed),
           ),
       }),
   }
@@ -57,22 +63,39 @@ export function payloadOf(reading: Reading, programs: Programs): Payload {
 }
 
 /** Lists the files of a snapshot. For a tar stream, this reads all of its data. */
-export function listFiles(reading: Reading): Async<readonly FileEntry[]> {
+export function listFiles(reading: Reading, query?: FileQuery): Async<readonly FileEntry[]> {
   const {record, repository, service} = reading
-  if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink))
-  const files: FileEntry[] = []
+  if (contentsOf(record, service).format === INDEXED) return indexedFiles(readerOf(reading), query)
+  if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
+  const {add, files} = collector(query)
 
-  const listed = listNodes(repository.restic, record.id, (node) => {
-    const entry = entryOf(node, record.paths)
-    if (entry !== undefined) files.push(entry)
-  })
+  // The directories above the snapshot's paths are all that a shallow listing of their parents shows.
+  const roots = query?.isShallow ? ['/'] : record.paths
+  function onNode(node: Node): void {
+    const entry = entryOf(node, roots)
+    if (entry !== undefined) add(entry)
+  }
+
+  const listed = listNodes(repository.restic, record.id, onNode, query)
   return listed.map(() => files).orElse((failed) => explain(reading, failed))
 }
 
-function dump(reading: Reading, sink: Sink): Async<void> {
+function readerOf(reading: Reading): SnapshotReader {
+  return {
+    dump: (path, sink) => dump(reading, sink, path),
+    damaged(reason) {
+      const message = `the backup is damaged: ${reason}`
+      reading.onDamage({message, isStoredWrong: true})
+      return errAsync(unreadable(failure('check-failed', message)))
+    },
+  }
+}
+
+/** @param path a directory, which is read as an archive, or a regular file, which is read as it is */
+function dump(reading: Reading, sink: Sink, path = '/', format = 'tar'): Async<void> {
   const {record, repository, service} = reading
-  const isTree = contentsOf(record, service).format === FILES
-  const args = isTree ? ['dump', '--archive=tar', record.id, '/'] : ['dump', record.id, streamFile(service)]
+  const isTree = [FILES, INDEXED].includes(contentsOf(record, service).format)
+  const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
   return repository.restic
     .pipe(args, sink)
     .mapErr(unreadable)
@@ -80,15 +103,6 @@ function dump(reading: Reading, sink: Sink): Async<void> {
       if (failed === undefined) return okAsync()
       return isSinkFailure ? errAsync(failed) : explain(reading, failed)
     })
-}
-
-function checkAllData({integrity, onDamage, record}: Reading): Async<void> {
-  return safeTry(async function* () {
-    const damage = yield* integrity.verify(record.id, 'full')
-    if (damage === undefined) return ok()
-    onDamage(damage)
-    return err(failure('check-failed', damage.message))
-  }).mapErr(unreadable)
 }
 
 /**
@@ -101,7 +115,13 @@ function explain({integrity, onDamage, record, repository}: Reading, failed: Fai
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
       // restic has many messages for damage, and they change with each version. Another replica helps whatever they are.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
-      return err(isTargetAtFault ? failed : unreadable(failed))
+      if (isTargetAtFault) return err(failed)
+      // restic 0.14 crashes if the index lacks data that it should restore.
+      const damage =
+        failed.kind === 'task-failed' ? await integrity.checkSnapshot(record.id).unwrapOr(undefined) : undefined
+      if (damage === undefined) return err(unreadable(failed))
+      onDamage(damage)
+      return err(unreadable(failure('check-failed', damage.message)))
     }
 
     yield* repository.confirmPresent().mapErr(unreadable)

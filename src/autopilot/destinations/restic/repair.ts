@@ -1,22 +1,91 @@
 import {err, ok, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Async} from '../../catalog/payload.js'
-import {GONE} from '../../programs/standstill.js'
+import {GONE} from '../../programs/stall.js'
+import type {DestinationSettings} from '../../settings/settings.js'
 import type {RepositoryFolder, StoredFile} from './folder.js'
-import {FORGED_PACK, parseJson, shortId, shortIdsIn, UNREADABLE} from './messages.js'
+import {packBytes} from './login.js'
+import type {CheckMemory} from './memory.js'
+import {forgedPacks, FOUND_DAMAGE, parseJson, shortId, shortIdsIn, UNREADABLE} from './messages.js'
+import type {CheckCache} from './read-back/cache.js'
+import type {Selection} from './read-back/slices.js'
 import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
 /** With more damaged packs, a repair is quicker than searching the snapshots for each of them. */
 const MAX_SEARCHED_PACKS = 100
+/** A check parses every directory, which creates much garbage. Go's default takes a quarter less CPU than our usual setting. */
+const CHECK_VARIABLES = {GOGC: '100'}
 const statsSchema = z.object({total_size: z.number()})
+
+/** A repository with the results of its checks. */
+export interface Checked {
+  readonly repository: Repository
+  readonly destination: DestinationSettings
+  readonly memory: CheckMemory
+  /** Used only for a remote repository. */
+  readonly cache: CheckCache
+  /** Set while a listing has left changed files unread. */
+  unread?: string | undefined
+  /** True if the latest check of this process found every snapshot complete. */
+  isComplete?: boolean
+}
+
+interface Report {
+  /** Set if restic found damage. */
+  readonly cause?: string
+  readonly stdout: string
+  readonly stderr: string
+}
 
 type Completeness = 'complete' | 'deleted' | 'incomplete'
 
-/** Finds out whether the index has all the data of a snapshot. This reads only the snapshot's directories. */
-export function completeness(repository: Repository, id: string): Async<Completeness> {
+/** Runs `restic check`. Fails only if restic could not check the repository. */
+export function runCheck(
+  checked: Checked,
+  data: Selection,
+  options: readonly string[],
+  isUrgent = false,
+): Async<Report> {
   return safeTry(async function* () {
-    const {failure: failed, stdout} = yield* repository.restic.attempt(['stats', '--json', '--mode', 'raw-data', id])
+    const {repository} = checked
+    const args = ['check', ...options]
+    if (data === 'all') args.push('--read-data')
+    else if (data !== 'none') args.push(`--read-data-subset=${data.index + 1}/${data.count}`)
+    const {
+      failure: failed,
+      stderr,
+      stdout,
+    } = yield* repository.restic.attempt(args, {isUrgent, variables: CHECK_VARIABLES})
+    checked.isComplete = failed === undefined
+    if (failed === undefined) return ok({stdout, stderr})
+    if (!FOUND_DAMAGE.test(stderr)) return err(failed)
+    yield* repository.confirmPresent()
+    return ok({cause: failed.message, stdout, stderr})
+  })
+}
+
+/** Returns the size of a repository, in bytes. */
+export function storedBytes({cache, memory, repository}: Checked): Async<number> {
+  const {folder, restic} = repository
+  if (folder !== undefined)
+    return folder.scan().asyncMap(async (files) => files.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0))
+  // restic cannot measure a repository that has lost data.
+  const maxBytes = memory.readPackCount * packBytes(restic.login)
+  return restic
+    .attempt(['stats', '--json', '--mode', 'raw-data', cache.option])
+    .map(({stdout}) => parseJson(stdout, statsSchema)?.total_size ?? maxBytes)
+}
+
+/**
+ * Finds out whether the index has all the data of a snapshot. This reads only the index, the snapshot and its directories. From a
+ * remote repository, it downloads those that no check has read yet.
+ */
+export function completeness({cache, repository}: Checked, id: string): Async<Completeness> {
+  return safeTry(async function* () {
+    const options = repository.folder === undefined ? [cache.option] : []
+    const args = ['stats', '--json', '--mode', 'raw-data', ...options, id]
+    const {failure: failed, stdout} = yield* repository.restic.attempt(args)
     // restic ignores an unknown ID. An existing snapshot has at least its root directory.
     if (failed === undefined)
       return ok<Completeness>(parseJson(stdout, statsSchema)?.total_size === 0 ? 'deleted' : 'complete')
@@ -35,23 +104,54 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
     const confirmed = yield* folder.findDamaged(files.filter(({id}) => mentioned.has(shortId(id))))
     // A disk that has damaged one file may have damaged others.
     const damaged = confirmed.length === 0 ? [] : yield* folder.findDamaged(files)
-    const forged = new Set([...report.matchAll(FORGED_PACK)].map(([, id]) => id))
+    const forged = forgedPacks(report)
     return ok([...damaged, ...files.filter(({id, kind}) => kind === 'data' && forged.has(shortId(id)))])
   })
 }
 
-/** Removes damaged files from a local repository, so that later backups store their data again, and lists the affected snapshots. */
-export function repair(repository: Repository, folder: RepositoryFolder, damaged: readonly StoredFile[]): Async<void> {
+/**
+ * Removes damaged files from a local repository, so that later backups store their data again, and lists the affected snapshots.
+ * `restic repair snapshots` is never used: it cuts the lost data out of a snapshot, which could then no longer recover.
+ */
+export function repair(checked: Checked, folder: RepositoryFolder, damaged: readonly StoredFile[]): Async<void> {
   return safeTry(async function* () {
-    yield* folder.setAside(damaged)
+    const {repository} = checked
+    const packs = damaged.filter(({kind}) => kind === 'data')
+    yield* folder.setAside(damaged.filter(({kind}) => kind !== 'data'))
+    if (packs.length > 0 && (await canSalvage(repository))) {
+      if (damaged.some(({kind}) => kind === 'index')) yield* repository.rebuildIndex()
+      // This fails on a full disk or a bad sector. The packs are then set aside with their intact data.
+      await salvage(repository, packs, folder.damagedPath)
+    }
+
+    yield* folder.setAside(packs)
     yield* repository.rebuildIndex()
+    return folder.setDamagedSnapshots(yield* incompleteSnapshots(checked))
+  })
+}
+
+export function canSalvage({restic}: Repository): Promise<boolean> {
+  return restic.isAtLeast(17)
+}
+
+/**
+ * Stores the intact data of damaged packs again, and deletes these packs.
+ * @param folder receives a copy of each pack
+ */
+export function salvage({restic}: Repository, packs: readonly {readonly id: string}[], folder: string): Async<unknown> {
+  return restic.run(['repair', 'packs', ...packs.map(({id}) => id)], {cwd: folder})
+}
+
+/** Returns the IDs of the backups that cannot be read completely. */
+export function incompleteSnapshots(checked: Checked): Async<string[]> {
+  return safeTry(async function* () {
     const incomplete: string[] = []
-    for (const snapshot of yield* repository.snapshots()) {
-      if (hasTags(snapshot, COMPLETE) && (yield* completeness(repository, snapshot.id)) === 'incomplete')
+    for (const snapshot of yield* checked.repository.snapshots()) {
+      if (hasTags(snapshot, COMPLETE) && (yield* completeness(checked, snapshot.id)) !== 'complete')
         incomplete.push(snapshot.id)
     }
 
-    return folder.setDamagedSnapshots(incomplete)
+    return ok(incomplete)
   })
 }
 

@@ -5,18 +5,24 @@ import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import {withoutLogin} from '../../settings/location.js'
 import type {DestinationSettings} from '../../settings/settings.js'
+import {freeBytes} from '../../state/backup-folder.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
-import {passwordFile, type Login} from './login.js'
+import {FEW_CONNECTIONS, passwordFile, type Login} from './login.js'
 import {NO_CONNECTION, NO_REPOSITORY, NO_SPACE, parseJson} from './messages.js'
+import {Queue} from './queue.js'
 import {Restic} from './restic.js'
-import {idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
+import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
 /** The first request has a short time limit, because a person may be waiting. */
 const FIRST_ANSWER_MS = 30_000
-const WRITING: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'init', 'tag'])
+const WRITING: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
+const MIN_REPACK_BYTES = 2 ** 20
 const READ_CONFIG = ['cat', '--no-lock', 'config']
 const configSchema = z.object({id: idSchema})
+
+/** The ctime of each snapshot file, by its ID. */
+type SnapshotFiles = ReadonlyMap<string, number>
 
 /** Where a repository is. */
 export interface Site {
@@ -35,6 +41,10 @@ export class Repository {
   readonly folder: RepositoryFolder | undefined
   #canLock: Promise<boolean> | undefined
   #snapshots: readonly SnapshotRecord[] | undefined
+  /** The files of a local repository that `#snapshots` describes. */
+  #files = new Map<string, number>()
+  readonly #batches = new WeakSet<object>()
+  readonly #listings = new Queue()
 
   constructor(
     private readonly site: Site,
@@ -77,16 +87,65 @@ export class Repository {
     this.#canLock = Promise.resolve(true)
   }
 
-  /** Lists all snapshots. This takes no lock, so it is quick and works on a read-only disk. */
-  snapshots(): Async<readonly SnapshotRecord[]> {
-    return this.restic.run(['snapshots', '--json', '--no-lock']).andThen((text) => {
-      const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
-      if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
-      // One malformed snapshot must not hide the others.
-      const snapshots = (values ?? []).flatMap((value) => snapshotSchema.safeParse(value).data ?? [])
-      this.#snapshots = snapshots
-      return this.checkMarker().map(() => snapshots)
-    })
+  /**
+   * Lists all snapshots. This takes no lock, so it works on a read-only disk. A local repository needs no process unless it has
+   * snapshot files that were not listed yet.
+   * @param batch a remote repository is asked only once for each batch
+   */
+  snapshots(batch?: object): Async<readonly SnapshotRecord[]> {
+    const list = (files: SnapshotFiles | undefined): Async<readonly SnapshotRecord[]> => {
+      const known = this.#snapshots
+      const unchanged = known?.filter(({id}) => files?.has(id) === true && files.get(id) === this.#files.get(id))
+      if (unchanged !== undefined && unchanged.length === files?.size) return okAsync(unchanged)
+      if (known !== undefined && files === undefined && batch !== undefined && this.#batches.has(batch))
+        return okAsync(known)
+      return this.#readSnapshots().andTee(() => {
+        this.#files = new Map(files)
+        if (batch !== undefined) this.#batches.add(batch)
+      })
+    }
+
+    return this.#listings.add(() =>
+      this.#snapshotFiles()
+        .asyncAndThen(list)
+        .andTee((snapshots) => (this.#snapshots = snapshots))
+        .andThrough(() => this.checkMarker()),
+    )
+  }
+
+  /** Adds a snapshot that this process has just stored to the listing. */
+  remember(record: SnapshotRecord): void {
+    const changedAt = this.#snapshotFiles().unwrapOr(undefined)?.get(record.id)
+    if (this.#snapshots === undefined || changedAt === undefined) return
+    this.#snapshots = [...this.#snapshots.filter(({id}) => id !== record.id), record]
+    this.#files.set(record.id, changedAt)
+  }
+
+  /**
+   * Replaces the tags of a snapshot, which gives it a new ID. Returns undefined if the snapshot has disappeared. The caller must
+   * record the signature with the ID, because someone who can write to a local repository may have substituted the new file.
+   */
+  retag(record: SnapshotRecord, tags: readonly string[]): Async<SnapshotRecord | undefined> {
+    const expected = {...record, tags: [...tags]}
+    return safeTry(
+      async function* (this: Repository) {
+        // A damaged snapshot that the new one replaces has the same contents, time and tags.
+        const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
+        const filesBefore = yield* this.#snapshotFiles()
+        yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
+
+        // Before 0.18, restic does not print the new ID. It holds an exclusive lock, so the newest file is the one it wrote.
+        const files = yield* this.#snapshotFiles()
+        const id = files?.has(record.id) === false ? newestFile(files) : undefined
+        if (id !== undefined && filesBefore?.has(record.id) === true && !filesBefore.has(id)) {
+          this.remember({...expected, id})
+          return ok({...expected, id})
+        }
+
+        const added = (yield* this.snapshots()).filter((snapshot) => !before.has(snapshot.id))
+        return ok(added.find((snapshot) => identityOf(snapshot) === identityOf(expected)))
+      }.bind(this),
+    )
   }
 
   /** Returns the previous listing if it contains these IDs, which saves a process. Its snapshots may have been deleted since. */
@@ -99,16 +158,25 @@ export class Repository {
   /** @param prune also delete the data that no other snapshot needs */
   forget(ids: readonly string[], {prune = false} = {}): Async<void> {
     if (ids.length === 0) return okAsync()
-    return this.restic.run(['forget', ...(prune ? ['--prune'] : []), ...ids]).map(() => {
-      this.#snapshots = this.#snapshots?.filter(({id}) => !ids.includes(id))
-    })
+    return this.restic
+      .run(['forget', ...(prune ? ['--prune', ...FEW_CONNECTIONS, ...this.#repackLimit()] : []), ...ids])
+      .map(() => {
+        this.#snapshots = this.#snapshots?.filter(({id}) => !ids.includes(id))
+      })
+  }
+
+  /** Deletes the packs that no snapshot uses. Without repacking, restic needs space only for its lock and its index. */
+  deleteUnusedPacks(): Async<void> {
+    this.folder?.releaseReserve()
+    return this.restic.run(['prune', '--max-repack-size=0']).map(() => undefined)
   }
 
   /** Makes the index match the packs that exist. */
-  rebuildIndex(): Async<void> {
+  rebuildIndex(options: readonly string[] = []): Async<void> {
     const {restic} = this
     return safeTry(async function* () {
-      yield* restic.run((await restic.isAtLeast(16)) ? ['repair', 'index'] : ['rebuild-index'])
+      const command = (await restic.isAtLeast(16)) ? ['repair', 'index'] : ['rebuild-index']
+      yield* restic.run([...command, ...options])
       return ok()
     })
   }
@@ -119,6 +187,25 @@ export class Repository {
       hint: `Check whether its disk is mounted there. To start a new one: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
+  }
+
+  #snapshotFiles(): Result<SnapshotFiles | undefined, Failure> {
+    return this.folder?.snapshotFiles() ?? ok(undefined)
+  }
+
+  #readSnapshots(): Async<SnapshotRecord[]> {
+    return this.restic.run(['snapshots', '--json', '--no-lock']).andThen((text) => {
+      const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
+      if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
+      // One malformed snapshot must not hide the others.
+      return ok((values ?? []).flatMap((value) => snapshotSchema.safeParse(value).data ?? []))
+    })
+  }
+
+  /** restic writes repacked data before it deletes anything, so a prune without a limit could fill the disk. */
+  #repackLimit(): string[] {
+    const free = this.folder && freeBytes(this.folder.path)
+    return free === undefined ? [] : [`--max-repack-size=${free < MIN_REPACK_BYTES ? 0 : Math.floor(free / 2)}`]
   }
 
   async #isLockable(): Promise<boolean> {
@@ -137,7 +224,12 @@ export class Repository {
     const message = original.message.replaceAll(address, () => this.name)
     const failed = {...original, message}
     if (failed.kind !== 'task-failed') return failed
-    if (WRITING.has(command) && NO_SPACE.test(message)) return {...failed, kind: 'no-capacity'}
+    if ((WRITING.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
+      // restic also writes to its cache and to temporary files, and then only its own message names the full disk.
+      const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)
+      return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
+    }
+
     if (this.folder === undefined && NO_CONNECTION.test(message)) return {...failed, kind: 'unreachable'}
     if (this.folder === undefined && NO_REPOSITORY.test(message)) return this.gone('none')
     if (message.includes('wrong password')) {
@@ -151,4 +243,10 @@ export class Repository {
       hint: 'If the server has a certificate of its own, name it in the environment_file: SSL_CERT_FILE=./FILE',
     }
   }
+}
+
+/** Returns undefined if the filesystem's clock is too coarse to tell. */
+function newestFile(files: SnapshotFiles): string | undefined {
+  const [newest, second] = [...files].sort(([, a], [, b]) => b - a)
+  return newest?.[1] === second?.[1] ? undefined : newest?.[0]
 }

@@ -6,9 +6,11 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import type {Async, Sink} from '../../catalog/payload.js'
 import {failureOfProgram, type Program, type Programs} from '../../programs/program.js'
+import {metered} from '../../programs/progress.js'
 import {codeOf} from '../shared-folder.js'
-import type {Login} from './login.js'
+import {packBytes, type Login} from './login.js'
 import {LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
+import {followStatus, statusVariables} from './output/status.js'
 import {Queue} from './queue.js'
 
 /** How long to wait for another process to unlock the repository. restic itself does not wait. */
@@ -22,17 +24,24 @@ const MAX_STDERR_LENGTH = 2 ** 23
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
 /** After an error, these commands continue with other files or print a stack trace, so their last lines hide the cause. */
 const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
+  ['backup', NO_SPACE],
   ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
   ['dump', UNREADABLE],
+  ['forget', NO_SPACE],
+  ['forget', UNREADABLE],
   ['ls', UNREADABLE],
+  ['prune', UNREADABLE],
+  ['prune', NO_SPACE],
   ['restore', UNREADABLE],
   ['stats', UNREADABLE],
+  ['tag', NO_SPACE],
 ])
 /** These commands write nothing but a lock. */
 const READING: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
 
 export interface RunOptions {
   readonly variables?: Login
+  readonly cwd?: string
   readonly stallMs?: number
   /** Fail instead of waiting for a lock, because a person is waiting. */
   readonly isUrgent?: boolean
@@ -119,14 +128,14 @@ export class Restic {
     }
   }
 
-  async #program(args: readonly string[], {stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
+  async #program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
     const skipsLock = READING.has(args[0]) && !(await this.context.canLock())
     return {
       command: 'restic',
       args: skipsLock ? ['--no-lock', ...args] : args,
-      env: {...ENVIRONMENT, ...this.login, ...variables},
-      patienceMs: stallMs,
-      ...defined({cause: CAUSES.get(args[0])}),
+      env: {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables},
+      stallMs,
+      ...defined({cwd, cause: CAUSES.get(args[0])}),
     }
   }
 }
@@ -139,8 +148,14 @@ async function collect(programs: Programs, program: Program, {feed, onLine}: Run
     stderr += text
     if (stderr.length > 2 * MAX_STDERR_LENGTH) stderr = stderr.slice(-MAX_STDERR_LENGTH)
   })
-  if (onLine === undefined) child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
-  else createInterface({input: child.stdout}).on('line', onLine)
+  const isStatus = followStatus(
+    program.args.find((word) => !word.startsWith('-')),
+    child,
+    packBytes(program.env ?? {}),
+  )
+  const receive = onLine ?? ((line: string) => chunks.push(Buffer.from(`${line}\n`)))
+  if (onLine === undefined && isStatus === undefined) child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
+  else createInterface({input: child.stdout}).on('line', (line) => isStatus?.(line) === true || receive(line))
   await feed?.(child.stdin)
   child.stdin.end()
   const end = await ended
@@ -164,7 +179,7 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     for (; chunk !== undefined; chunk = await read()) yield chunk
   }
 
-  const consumed = await ResultAsync.fromThrowable(sink, failureOfSink)(chunks())
+  const consumed = await ResultAsync.fromThrowable(sink, failureOfSink)(metered(chunks()))
   const isCutOff = consumed.isErr() && chunk !== undefined
   // restic removes its lock only after SIGINT.
   if (isCutOff) child.kill('SIGINT')

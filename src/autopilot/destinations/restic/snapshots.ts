@@ -33,6 +33,10 @@ export interface Contents {
   readonly isOpaque?: true
 }
 export const FILES = 'files'
+/** Individual files from a mirror, with their exact metadata in an index file. */
+export const INDEXED = 'indexed'
+/** Marks an unfinished snapshot from which an interrupted backup of a mirror can continue. */
+export const CHECKPOINT = 'homelab-checkpoint'
 
 const SIGNATURE = 'signature'
 /** Limits the unpacked size of a tag, because anyone with the password can write one. */
@@ -58,6 +62,10 @@ export function isBackupOf(snapshot: SnapshotRecord, service: string): boolean {
   return hasTags(snapshot, COMPLETE, `service=${service}`)
 }
 
+export function isCheckpointOf(snapshot: SnapshotRecord, service: string, {computer}: Label): boolean {
+  return hasTags(snapshot, UNFINISHED, CHECKPOINT, `service=${service}`) && snapshot.hostname === computer
+}
+
 /** Returns the tags of a snapshot that is still being written. */
 export function unfinishedTags(service: string, {run}: Label): string[] {
   return [UNFINISHED, ...plainTags({service, run})]
@@ -65,10 +73,10 @@ export function unfinishedTags(service: string, {run}: Label): string[] {
 
 /** Returns the tags of a complete backup, without the signature. */
 export function backupTags(service: string, receipt: Omit<Receipt, 'id'>, contents: Contents): string[] {
-  const {configFile, host, notes, run, sizeBytes, volume, wasRejected} = receipt
+  const {addedBytes, configFile, host, notes, run, sizeBytes, volume, wasRejected} = receipt
   return [
     COMPLETE,
-    ...plainTags({service, run, host, volume, size: sizeBytes, counts: wasRejected && 'false'}),
+    ...plainTags({service, run, host, volume, size: sizeBytes, added: addedBytes, counts: wasRejected && 'false'}),
     ...plainTags({format: contents.format, opaque: contents.isOpaque}),
     ...packedTags('config', configFile),
     ...packedTags('notes', notes),
@@ -78,6 +86,7 @@ export function backupTags(service: string, receipt: Omit<Receipt, 'id'>, conten
 
 export function receiptOf(snapshot: SnapshotRecord, service: string): Receipt {
   const size = Number(tagValue(snapshot, 'size') ?? snapshot.summary?.total_bytes_processed)
+  const added = Number(tagValue(snapshot, 'added'))
   return {
     id: snapshot.id,
     run: tagValue(snapshot, 'run') ?? '',
@@ -85,9 +94,11 @@ export function receiptOf(snapshot: SnapshotRecord, service: string): Receipt {
     sizeBytes: Number.isSafeInteger(size) && size > 0 ? size : 0,
     checksum: snapshot.id,
     ...defined({
+      addedBytes: Number.isSafeInteger(added) && added >= 0 ? added : undefined,
       computer: snapshot.hostname,
       configFile: z.string().safeParse(unpack(snapshot, 'config')).data,
       host: tagValue(snapshot, 'host'),
+      signature: tagValue(snapshot, SIGNATURE),
       volume: tagValue(snapshot, 'volume'),
       notes: z.string().safeParse(unpack(snapshot, 'notes')).data,
     }),
@@ -115,6 +126,15 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
+}
+
+/**
+ * True if a snapshot is not what this installation stored.
+ * @param known the receipt that the catalog has for its ID
+ */
+export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined, known: Receipt | undefined): boolean {
+  const isSubstitute = known?.signature !== undefined && known.signature !== tagValue(snapshot, SIGNATURE)
+  return isSubstitute || trustOf(snapshot, key) === 'changed'
 }
 
 /** Returns a text that is equal for two snapshots only if they have the same signed fields and the same signature. */

@@ -1,23 +1,26 @@
-import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
-import type {Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
+import type {FileQuery, Listed, Upload, UploadOptions, Written} from '../../catalog/destination.js'
 import type {Async, Payload} from '../../catalog/payload.js'
 import type {Label, Receipt, Summary} from '../../catalog/records.js'
 import type {Target} from '../../settings/target.js'
+import {mirrorFolder} from '../../sources/temporary.js'
 import {isAbandoned} from '../abandoned.js'
 import {signingKeyOf} from '../signing.js'
 import {copySnapshot} from './copy.js'
-import {FileListCache, modifiedFiles} from './file-list.js'
-import {damagedWrite} from './integrity.js'
+import {collectFiles, FileListCache, modifiedFiles} from './file-list.js'
+import {FEW_CONNECTIONS} from './login.js'
+import {writeMirror} from './mirror/write.js'
 import type {OpenRepository} from './open.js'
 import {
   backupTags,
+  CHECKPOINT,
   FILES,
   hasTags,
-  identityOf,
   isBackupOf,
+  isCheckpointOf,
   receiptOf,
   tagValue,
   trustOf,
@@ -28,8 +31,6 @@ import {
 import {writeStream, writeTree, type Draft, type Writing} from './write.js'
 
 const KIB = 1024
-/** restic holds one pack in memory for each connection to S3, and opens five by default. */
-const FEW_CONNECTIONS = ['-o', 's3.connections=2']
 
 /** Checks the repository, and removes what interrupted uploads have left. */
 export function beginUpload(
@@ -43,17 +44,20 @@ export function beginUpload(
     const {integrity, repository} = opened
     const service = target.service.name
     repository.assumeWritable()
+    repository.folder?.keepReserve()
     // restic would upload the packs of an interrupted copy again, because no index lists them. An append-only server refuses this
     // step and the next one, which does no harm.
     if (options.isResumed && options.original !== undefined) await repository.rebuildIndex()
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
-      .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`))
+      .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, CHECKPOINT))
       .filter((snapshot) =>
         isAbandoned(tagValue(snapshot, 'run') ?? '', Date.parse(snapshot.time), label.run, autopilot),
       )
     await repository.forget(abandoned.map(({id}) => id))
     yield* integrity.prepareWrite()
+    // A second copy of the same backup would refer to the same damage, and the first one may still be partly readable.
+    if (options.replaces !== undefined) yield* integrity.requireIntact()
     return ok(upload(opened, target, autopilot, label, options))
   })
 }
@@ -67,37 +71,52 @@ function upload(
 ): Upload {
   const service = target.service.name
   const key = signingKeyOf(autopilot)
+  const {damageCount} = integrity
   const uncommitted = new Set<string>()
-  const writing: Writing = {repository, service, label, transferOptions: transferOptions(target), uncommitted}
+  const fileLists = new FileListCache(autopilot.installation.cacheFolder, service)
+  const writing: Writing = {
+    repository,
+    service,
+    label,
+    fileLists,
+    transferOptions: transferOptions(target),
+    uncommitted,
+  }
   /** `draft` is absent for a snapshot that `restic copy` stored with its signature. */
-  let stored: {record: SnapshotRecord; readonly draft?: Draft} | undefined
+  let stored: {record: SnapshotRecord; readonly draft?: Draft; readonly wasPresent?: boolean} | undefined
 
   function write(payload: Payload): Async<Written> {
     return safeTry(async function* () {
       const copy = yield* copySnapshot(writing, payload)
       if (copy !== undefined) {
-        stored = {record: copy}
-        return ok({sizeBytes: receiptOf(copy, service).sizeBytes, warnings: []})
+        stored = copy
+        return ok({sizeBytes: receiptOf(copy.record, service).sizeBytes, warnings: []})
       }
 
       const draft = yield* writeDraft(payload)
       const current = {record: draft.record, draft}
       stored = current
-      const {contents, entries, warnings} = draft
+      const {contents, hasModifiedFiles, isSameAsParent, listEntries, warnings} = draft
       const modifiedSince = ({id}: Receipt): Async<ReadonlySet<string>> =>
-        modifiedFiles(repository.restic, id, current.record.id)
+        id === parent?.id && hasModifiedFiles === false
+          ? okAsync(new Set())
+          : modifiedFiles(repository.restic, id, current.record.id)
       return ok({
         sizeBytes: original?.sizeBytes ?? draft.sizeBytes,
         warnings,
-        ...(entries !== undefined && {files: () => okAsync(entries)}),
+        ...(listEntries !== undefined && {files: (query?: FileQuery) => collectFiles(listEntries(), query)}),
         ...(contents.format === FILES && {modifiedSince}),
+        ...(parent !== undefined && isSameAsParent === true && {sameAs: parent}),
       })
     })
   }
 
-  function writeDraft({stream, tree}: Payload): Async<Draft> {
+  function writeDraft({fileSet, stream, tree}: Payload): Async<Draft> {
+    const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
       if (tree !== undefined) return writeTree(writing, tree, yield* usableParent())
+      if (fileSet !== undefined && stream !== undefined && mirrors !== undefined)
+        return writeMirror(writing, {fileSet, stream}, mirrors, yield* usableParent())
       if (stream !== undefined) return writeStream(writing, stream)
       return fail('not-supported', `a restic repository cannot store this backup of ${service}`)
     })
@@ -116,39 +135,34 @@ function upload(
       if (stored === undefined) return fail('unexpected', `nothing was written for ${service}`)
       const {draft} = stored
       yield* integrity.readBack()
-      const damage = yield* integrity.checkSnapshot(stored.record.id)
+      // restic stores everything that a new snapshot needs, but it skips a copy that seems to exist.
+      const damage = stored.wasPresent ? yield* integrity.checkSnapshot(stored.record.id) : undefined
       if (damage !== undefined) return fail('check-failed', damage.message)
 
       const record = draft === undefined ? stored.record : yield* sign(draft, summary)
       stored.record = record
-      const damaged = yield* repository.folder?.findDamaged([{id: record.id, kind: 'snapshots'}]) ?? okAsync([])
-      yield* repository.checkMarker()
-      if (damaged.length > 0) return err(damagedWrite(repository.name))
+      yield* integrity.confirmStored(record.id, damageCount)
       uncommitted.delete(record.id)
 
+      // The snapshot stays, because it is better than no backup.
+      yield* integrity.requireIntact()
       await tidyUp(record)
-      if (draft?.entries !== undefined && original === undefined)
-        await new FileListCache(autopilot.installation.cacheFolder, service).write(record.id, draft.entries)
+      const entries = draft?.listEntries?.()
+      if (entries !== undefined && original === undefined) await fileLists.write(record.id, entries)
       const isAuthentic = trustOf(record, key) === 'signed'
       return ok({receipt: receiptOf(record, service), isAuthentic, objectId: record.id})
     })
   }
 
-  /** Replaces the tags, which gives the snapshot a new ID. */
-  function sign({contents, record, sizeBytes}: Draft, summary: Summary): Async<SnapshotRecord> {
+  function sign({addedBytes, contents, record, sizeBytes}: Draft, summary: Summary): Async<SnapshotRecord> {
     return safeTry(async function* () {
       const receipt = {
         ...label,
         ...summary,
         sizeBytes: original?.sizeBytes ?? sizeBytes,
-        ...defined({notes: original?.notes, volume: original?.volume, wasRejected: original?.wasRejected}),
+        ...defined({addedBytes, notes: original?.notes, volume: original?.volume, wasRejected: original?.wasRejected}),
       }
-      const tags = [...withSignature(record, backupTags(service, receipt, contents), key)]
-      yield* repository.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
-      const expected = identityOf({...record, tags})
-      // The damaged snapshot that this one replaces has the same contents, time and tags.
-      const candidates = (yield* repository.snapshots()).filter(({id}) => id !== replaces?.id)
-      const signed = candidates.find((snapshot) => identityOf(snapshot) === expected)
+      const signed = yield* repository.retag(record, withSignature(record, backupTags(service, receipt, contents), key))
       if (signed === undefined) return fail('task-failed', `the repository has no new backup of ${service}`)
       uncommitted.delete(record.id)
       uncommitted.add(signed.id)
@@ -160,10 +174,12 @@ function upload(
   async function tidyUp(record: SnapshotRecord): Promise<void> {
     const snapshots = await repository.recentSnapshots().unwrapOr([])
     const others = snapshots.filter((snapshot) => snapshot.id !== record.id && isBackupOf(snapshot, service))
-    await repository.forget(others.filter(({id}) => id === replaces?.id).map(({id}) => id))
+    const replaced = others.filter(({id}) => id === replaces?.id)
+    const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
+    await repository.forget([...replaced, ...checkpoints].map(({id}) => id))
     // Older snapshots are complete again if this one has stored their lost data.
-    const damaged = repository.folder?.damagedSnapshots()
-    for (const {id} of others) if (id !== replaces?.id && damaged?.has(id) === true) await integrity.checkSnapshot(id)
+    const damaged = integrity.damagedSnapshots()
+    for (const {id} of others) if (id !== replaces?.id && damaged.has(id)) await integrity.checkSnapshot(id)
   }
 
   async function close(): Promise<void> {
@@ -175,7 +191,7 @@ function upload(
   return {write, commit, close}
 }
 
-function transferOptions({destination: {bytesPerSecond, isPrimary}}: Target): string[] {
+function transferOptions({destination: {backup, bytesPerSecond}}: Target): string[] {
   const limit = bytesPerSecond === undefined ? [] : [`--limit-upload=${Math.max(1, Math.round(bytesPerSecond / KIB))}`]
-  return isPrimary ? limit : [...FEW_CONNECTIONS, ...limit]
+  return backup.repository?.startsWith('s3:') === true ? [...FEW_CONNECTIONS, ...limit] : limit
 }

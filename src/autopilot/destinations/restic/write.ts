@@ -6,23 +6,48 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Async, FileTree, Stream} from '../../catalog/payload.js'
-import type {FileEntry, Label} from '../../catalog/records.js'
+import type {Label} from '../../catalog/records.js'
 import {exactly, patternsBelow, TarListing} from '../../programs/tar.js'
-import {entryOf, listNodes, type Node} from './file-list.js'
+import {
+  changedDirectory,
+  entryOf,
+  listNodes,
+  PackedEntries,
+  unchangedSubtrees,
+  type Entries,
+  type FileListCache,
+  type Node,
+} from './file-list.js'
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {Outcome, RunOptions} from './restic.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'
 
-const summarySchema = z.object({snapshot_id: idSchema, total_bytes_processed: z.int()})
+const summarySchema = z.object({
+  snapshot_id: idSchema,
+  total_bytes_processed: z.int(),
+  total_files_processed: z.int(),
+  data_added: z.optional(z.int()),
+  files_new: z.int(),
+  files_changed: z.int(),
+  dirs_new: z.int(),
+  dirs_changed: z.int(),
+})
 const unreadSchema = z.object({message_type: z.literal('error'), item: z.string()})
+/** Nearly all lines of a verbose backup begin like this. Parsing them would cost as much as the backup. */
+const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
+/** `restic ls` compares each entry with each directory that it is given. */
+const MAX_LISTED_DIRECTORIES = 100
+/** A low `GOGC` would cost a third more CPU while restic walks many small files. This is Go's default. */
+export const WALKING: RunOptions = {variables: {GOGC: '100'}}
 /** The exit code of `restic backup` if some files could not be read. */
-const INCOMPLETE = 3
+export const INCOMPLETE = 3
 
 export interface Writing {
   readonly repository: Repository
   readonly service: string
   readonly label: Label
+  readonly fileLists: FileListCache
   /** Options for every command that uploads data. */
   readonly transferOptions: readonly string[]
   /** Collects the IDs of the snapshots that were created, so that they can be removed after a failure. */
@@ -34,12 +59,19 @@ export interface Draft {
   readonly record: SnapshotRecord
   readonly contents: Contents
   readonly sizeBytes: number
+  readonly addedBytes?: number | undefined
   readonly warnings: readonly string[]
-  readonly entries?: readonly FileEntry[]
+  /** If the list is on disk, the iteration throws the errors of the filesystem. */
+  readonly listEntries?: () => Entries
+  readonly isSameAsParent?: boolean
+  /** False if restic has reported that every file of the parent snapshot is either unchanged or gone. */
+  readonly hasModifiedFiles?: boolean
 }
 
 interface BackupOutcome extends Outcome {
   readonly summary: z.infer<typeof summarySchema> | undefined
+  /** Whatever changes in a directory also changes every directory above it. */
+  readonly changedDirectories: ReadonlySet<string>
 }
 
 /**
@@ -55,26 +87,38 @@ export function writeTree(writing: Writing, tree: FileTree, parent: string | und
     const selection = [...patterns.map((pattern) => `--exclude=${pattern}`), '--', ...tree.paths]
 
     yield* requirePaths(tree)
-    let outcome = yield* backUp(writing, [parent === undefined ? '--force' : `--parent=${parent}`, ...selection])
+    const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
+    let outcome = yield* backUp(writing, [...base, ...selection], WALKING)
     // restic also reports an incomplete backup if the parent has lost data.
-    if (parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0)
-      outcome = yield* backUp(writing, ['--force', ...selection])
+    const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
+    const isIncremental = parent !== undefined && !isParentDamaged
+    if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], WALKING)
     yield* requirePaths(tree)
     const deleted = deletedFiles(outcome)
     if (outcome.failure !== undefined && deleted.length === 0) return err(outcome.failure)
 
-    const entries: FileEntry[] = []
-    const record = yield* loadSnapshot(writing, outcome, (node) => {
-      const entry = entryOf(node, tree.paths)
-      if (entry !== undefined) entries.push(entry)
-    })
+    const {changedDirectories, summary} = outcome
+    const {entries, parentLength, record} = yield* listSnapshot(
+      writing,
+      outcome,
+      tree.paths,
+      isIncremental ? parent : undefined,
+    )
+    const hasModifiedFiles = !isIncremental || summary?.files_changed !== 0
+    const hasSamePaths =
+      summary?.files_new === 0 &&
+      parentLength === entries.length &&
+      !tree.paths.some((root) => root === '/' || changedDirectories.has(root))
     return ok({
       record,
       contents: {format: FILES},
-      sizeBytes: outcome.summary?.total_bytes_processed ?? 0,
+      sizeBytes: summary?.total_bytes_processed ?? 0,
+      addedBytes: summary?.data_added,
       warnings:
         deleted.length > 0 ? [`files were deleted while they were read: ${deleted.slice(0, 3).join(', ')}`] : [],
-      entries,
+      listEntries: () => entries,
+      isSameAsParent: hasSamePaths && !hasModifiedFiles,
+      hasModifiedFiles,
     })
   })
 }
@@ -99,13 +143,13 @@ export function writeStream(writing: Writing, stream: Stream): Async<Draft> {
       return fail('check-failed', `the archive of ${writing.service} is incomplete: ${transfer.defect}`)
 
     const {entries} = transfer
-    const fileBytes = entries?.reduce((sum, {sizeBytes = 0}) => sum + sizeBytes, 0)
     return ok({
       record: yield* loadSnapshot(writing, outcome, () => {}),
       contents: {format: stream.format, ...defined({isOpaque: stream.isOpaque})},
-      sizeBytes: fileBytes ?? outcome.summary?.total_bytes_processed ?? 0,
+      sizeBytes: entries?.bytes ?? outcome.summary?.total_bytes_processed ?? 0,
+      addedBytes: outcome.summary?.data_added,
       warnings,
-      ...defined({entries}),
+      ...(entries !== undefined && {listEntries: () => entries}),
     })
   })
 }
@@ -114,15 +158,15 @@ interface Transfer {
   readonly result: Result<readonly string[], Failure>
   /** True if restic stopped reading. */
   readonly isCutOff: boolean
-  readonly entries: readonly FileEntry[] | undefined
+  readonly entries: PackedEntries | undefined
   /** Why the stream is not a complete tar archive. */
   readonly defect: string | undefined
 }
 
 async function send(stream: Stream, stdin: Writable): Promise<Transfer> {
-  const entries: FileEntry[] = []
+  const entries = new PackedEntries()
   const hasFiles = stream.format === 'tar' && stream.isOpaque === undefined
-  const listing = hasFiles ? new TarListing((entry) => void entries.push(entry)) : undefined
+  const listing = hasFiles ? new TarListing((entry) => entries.push(entry)) : undefined
   let isCutOff = false
   const result = await stream.read(async (bytes) => {
     for await (const chunk of listing?.through(bytes) ?? bytes) {
@@ -138,11 +182,16 @@ async function send(stream: Stream, stdin: Writable): Promise<Transfer> {
   return {result, isCutOff, entries: hasFiles ? entries : undefined, defect}
 }
 
-function backUp(writing: Writing, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
+/** Runs `restic backup`, which saves an unfinished snapshot. */
+export function backUp(writing: Writing, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
   const {label, repository, service, transferOptions, uncommitted} = writing
   let summary: BackupOutcome['summary']
+  const changedDirectories = new Set<string>()
   const onLine = (line: string): void => {
-    summary = parseJson(line, summarySchema) ?? summary
+    if (line.startsWith(UNCHANGED)) return
+    const directory = changedDirectory(line)
+    if (directory !== undefined) changedDirectories.add(directory)
+    else if (line.includes('"snapshot_id"')) summary = parseJson(line, summarySchema) ?? summary
   }
 
   const command = [
@@ -156,7 +205,52 @@ function backUp(writing: Writing, args: readonly string[], options: RunOptions =
   ]
   return repository.restic.attempt(command, {...options, onLine}).map((outcome) => {
     if (summary !== undefined) uncommitted.add(summary.snapshot_id)
-    return {...outcome, summary}
+    return {...outcome, changedDirectories, summary}
+  })
+}
+
+/** True if all changed directories are known, and listing only them is quicker than listing everything. */
+function hasFewChanges({changedDirectories, summary}: BackupOutcome): boolean {
+  const {size} = changedDirectories
+  if (summary === undefined || size !== summary.dirs_new + summary.dirs_changed || size > MAX_LISTED_DIRECTORIES)
+    return false
+  // Names that are not UTF-8 cannot be passed back to restic.
+  return [...changedDirectories].every((directory) => directory !== '' && !directory.includes('\uFFFD'))
+}
+
+/**
+ * Lists the files of a new snapshot. With the list of its parent, restic has to list only the directories that have changed.
+ * Listing 100,000 files takes about as long as finding out that they have not changed.
+ */
+function listSnapshot(
+  writing: Writing,
+  outcome: BackupOutcome,
+  roots: readonly string[],
+  parent?: string,
+): Async<{
+  readonly record: SnapshotRecord
+  readonly entries: PackedEntries
+  readonly parentLength: number | undefined
+}> {
+  return safeTry(async function* () {
+    const {changedDirectories, summary} = outcome
+    const known = parent !== undefined && hasFewChanges(outcome) ? await writing.fileLists.read(parent) : undefined
+    const unchanged = unchangedSubtrees(known ?? [], changedDirectories)
+    const entries = new PackedEntries()
+    function onNode(node: Node): void {
+      const entry = entryOf(node, roots)
+      if (entry !== undefined) entries.push(entry)
+      if (node.type === 'dir') for (const below of unchanged.get(node.path) ?? []) entries.push(below)
+    }
+
+    const record = yield* loadSnapshot(
+      writing,
+      outcome,
+      onNode,
+      known === undefined ? [] : ['/', ...changedDirectories],
+    )
+    const isReliable = known === undefined || entries.files === summary?.total_files_processed
+    return isReliable ? ok({record, entries, parentLength: known?.length}) : listSnapshot(writing, outcome, roots)
   })
 }
 
@@ -164,17 +258,22 @@ function backUp(writing: Writing, args: readonly string[], options: RunOptions =
  * Loads the new snapshot. restic 0.14 reports only 8 digits of its ID, so this runs at once: given time, someone with the password
  * could replace the snapshot with another one whose ID starts with the same digits. All later steps use the full ID.
  */
-function loadSnapshot(
+export function loadSnapshot(
   {repository, uncommitted}: Writing,
   {summary}: BackupOutcome,
   onNode: (node: Node) => void,
+  directories: readonly string[] = [],
 ): Async<SnapshotRecord> {
   return safeTry(async function* () {
     if (summary === undefined) return fail('unexpected', 'restic backup returned no result')
-    const record = yield* listNodes(repository.restic, summary.snapshot_id, onNode)
+    const record = yield* listNodes(repository.restic, summary.snapshot_id, onNode, {
+      paths: directories,
+      isShallow: true,
+    })
     if (record === undefined) return fail('task-failed', `the new snapshot ${summary.snapshot_id} has disappeared`)
     uncommitted.delete(summary.snapshot_id)
     uncommitted.add(record.id)
+    repository.remember(record)
     return ok(record)
   })
 }

@@ -9,7 +9,6 @@ import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import type {Receipt} from '../../catalog/records.js'
@@ -17,23 +16,24 @@ import type {Capturer} from '../../catalog/source.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 import {primaryTarget} from '../../settings/target.js'
 import {componentsOf} from './left-out-disks.js'
+import {ClusterReads} from './reads.js'
 
 const GUEST_REPLACED = 'guest-replaced'
 
 /** Captures a VM or container of the cluster. The destination runs vzdump, so the payload contains no data. */
 export function guestCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
   return {
-    check: () =>
+    check: (batch) =>
       safeTry(async function* () {
         const pve = yield* await autopilot.cluster()
-        yield* reachableGuest(pve, service)
+        yield* reachableGuest(ClusterReads.of(pve, batch), service)
         return ok()
       }),
 
     capture: ({acceptedRefusal, earlier}, use) =>
       safeTry(async function* () {
         const pve = yield* await autopilot.cluster()
-        const guest = yield* reachableGuest(pve, service)
+        const guest = yield* reachableGuest(ClusterReads.of(pve), service)
         if (service.vmid !== undefined) {
           yield* await checkNoNamesake(pve, service, guest, autopilot.settings.services)
           if (acceptedRefusal !== GUEST_REPLACED) {
@@ -50,16 +50,12 @@ export function guestCapturer(service: ServiceSettings, autopilot: Autopilot): C
 }
 
 /** Finds the guest of a service. Fails with `node-offline` or `no-quorum` if its node cannot back it up now. */
-export function reachableGuest(pve: Pve, service: ServiceSettings): Async<Guest> {
+export function reachableGuest(reads: ClusterReads, service: ServiceSettings): Async<Guest> {
   return safeTry(async function* () {
-    const [type, selector] = guestSelector(service)
-    const found = await pve.service(GuestService).find(type, selector)
+    const [type] = guestSelector(service)
+    const found = await reads.guest(service)
     if (found.isOk() ? found.value.status !== 'unknown' : found.error.kind !== 'not-found') return found
-    const inventory = pve.repository(Inventory)
-    const [{guests, nodes}, {cluster}] = yield* ResultAsync.combine([
-      inventory.resources(),
-      inventory.status(),
-    ] as const)
+    const [{guests, nodes}, {cluster}] = yield* ResultAsync.combine([reads.resources(), reads.status()] as const)
     // Without quorum, all other nodes appear to be offline.
     if (cluster?.quorate === false) return fail('no-quorum', 'the cluster has no quorum')
     // A few minutes after a node fails, the cluster no longer reports the names of its guests.
@@ -128,7 +124,7 @@ function lastVolumeOf(
     const recorded = earlier.find(hasVmid)
     if (recorded !== undefined) return ok(recorded.id)
     const destination = yield* autopilot.drivers.destination(primaryTarget(autopilot.settings, service))
-    const {replicas} = yield* destination.list({known: earlier})
+    const {replicas} = yield* destination.list({known: earlier, withOthers: 'never'})
     return ok(replicas.map(({receipt}) => receipt).find(hasVmid)?.id)
   })
 }

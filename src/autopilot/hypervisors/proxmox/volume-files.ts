@@ -5,6 +5,7 @@ import type {Autopilot} from '../../autopilot.js'
 import {sinkFailure, unreadable, type Async, type ReadFailure, type Sink} from '../../catalog/payload.js'
 import {asRoot} from '../../programs/guest-programs.js'
 import {failureOfProgram, type Program} from '../../programs/program.js'
+import {metered} from '../../programs/progress.js'
 
 // The Proxmox VE API cannot read or write the file of a backup, so these functions use SSH.
 
@@ -77,7 +78,7 @@ export function streamVolume(
     const reader = autopilot.programs.start(program)
     const {stdin, stdout} = reader.process
     stdin.end()
-    const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(stdout)
+    const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
     // Before the end of the stream, the sink failed for its own reasons. After it, an incomplete stream may be the cause.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()

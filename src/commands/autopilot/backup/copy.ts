@@ -1,5 +1,6 @@
 import {Flags} from '@oclif/core'
 
+import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
 import {COPIES} from '../../../autopilot/cli/run-words.js'
 import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
@@ -31,6 +32,7 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)
+    limitHeapGrowth()
     const {'accept-changes': accept, parallel, to} = flags
     const copies = await this.copies(argv as string[], to)
     const targets = copies.filter(({destination}) => !destination.isSynced || to !== undefined)

@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {backupFlags, chosenBackup, withCopies} from '../../../autopilot/cli/chosen-backup.js'
-import {listFiles} from '../../../autopilot/browse/chosen-files.js'
-import {listFlags} from '../../../cli/flags.js'
+import {findPath, listFiles, withoutChecksum} from '../../../autopilot/browse/listing.js'
+import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 
@@ -12,6 +12,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     'Lists the files in a file backup or a container backup. To see the files in a VM backup, restore the VM under a new name.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos',
+    '<%= config.bin %> <%= command.id %> photos --path trip',
     {
       description: 'Restore a single file from the backup',
       command: '<%= config.bin %> autopilot backup restore photos --path trip/2.jpg --to .',
@@ -24,7 +25,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
       required: true,
     }),
   }
-  static override flags = {...listFlags, ...backupFlags}
+  static override flags = {path: textFlag('List only this file or folder.', 'PATH'), ...listFlags, ...backupFlags}
 
   protected override readonly unrecorded = 'nothing is recorded'
 
@@ -38,7 +39,14 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
       })
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)
-    const files = await this.unwrap(withCopies(context, backup, (replica) => listFiles(autopilot, service!, replica)))
+    const wanted = flags.path
+    const files = await this.unwrap(
+      withCopies(context, backup, (replica) =>
+        wanted === undefined
+          ? listFiles(autopilot, service!, replica, {select: withoutChecksum})
+          : findPath(autopilot, service!, replica, {wanted}).map((found) => found.files),
+      ),
+    )
     const rows = files
       .filter(({type}) => type !== 'directory')
       .map(({path, sizeBytes, type}) => ({path, type, ...defined({sizeBytes})}))

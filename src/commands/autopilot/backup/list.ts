@@ -3,8 +3,9 @@ import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
-import type {Backup} from '../../../autopilot/catalog/selection.js'
+import {shortBackupId, type Backup} from '../../../autopilot/catalog/selection.js'
 import {formerAddressHint, knownBackups, listBackups} from '../../../autopilot/jobs/backups.js'
+import {ScanBatch} from '../../../autopilot/jobs/scan.js'
 import {copyTargets, primaryTarget, type Target} from '../../../autopilot/settings/target.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
@@ -27,10 +28,12 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const autopilot = await this.open()
     const {settings} = autopilot
     const primaries = services.map((service) => primaryTarget(settings, service))
+    const copies = copyTargets(settings, services)
+    const batch = new ScanBatch(autopilot, [...primaries, ...copies])
     const backups: Backup[] = []
     // The primary destination comes first, because a copy's destination is compared with it.
-    for (const targets of [primaries, copyTargets(settings, services)]) {
-      const list = (target: Target) => listBackups(autopilot, target, {withOthers: targets === primaries})
+    for (const targets of [primaries, copies]) {
+      const list = (target: Target) => listBackups(autopilot, target, {batch, withOthers: targets === primaries})
       for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
         if (!listed.ok) await this.warning(`${listed.target}: ${listed.error.message}; showing what was known before`)
         backups.push(...(listed.ok ? listed.value : knownBackups(autopilot, targets[index]!)))
@@ -62,7 +65,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},
         {key: 'heldBy', header: 'HELD BY', whole: true, default: rows.some(({heldBy}) => heldBy !== undefined)},
         {key: 'from', default: rows.some(({from}) => from !== undefined)},
-        {key: 'id', header: 'BACKUP', whole: true},
+        {key: 'id', header: 'BACKUP', whole: true, format: (id) => shortBackupId(String(id))},
         {key: 'run', default: false},
         {key: 'notes', default: false},
       ],

@@ -1,7 +1,8 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
-import {ok, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 
+import {findPart, type WantedPath} from '../../../autopilot/browse/listing.js'
 import type {Async} from '../../../autopilot/catalog/payload.js'
 import type {RestoreTarget} from '../../../autopilot/catalog/restorer.js'
 import type {Backup} from '../../../autopilot/catalog/selection.js'
@@ -13,7 +14,7 @@ import {
   type RestoreCommand,
 } from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
-import {RestoreRuns} from '../../../autopilot/jobs/restore.js'
+import {RestoreRuns, type RestoreOrder} from '../../../autopilot/jobs/restore.js'
 import {clearFolder, isEmptyOrNew} from '../../../autopilot/sources/restore-files.js'
 import {carryOut} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
@@ -26,11 +27,13 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
     'If files were lost or changed and an earlier backup is held for that reason, the command asks which backup to restore. Without a terminal, or with --yes or --json, it restores the latest backup and prints a warning.',
     'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
+    'With --path, only one file or folder is restored: to the current folder, to the folder that you pass to --to, or with --in-place to its original location. The service is not stopped.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos --to /tmp/photos',
     '<%= config.bin %> <%= command.id %> photos --path trip/2.jpg --to .',
+    '<%= config.bin %> <%= command.id %> photos --path trip --in-place',
     '<%= config.bin %> <%= command.id %> nextcloud --as nextcloud-test',
     '<%= config.bin %> <%= command.id %> pve1-config --before 2d --to ./old-config',
   ]
@@ -45,7 +48,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
     'in-place': Flags.boolean({
       description: 'Overwrite the original files, VM or container.',
-      exclusive: ['as', 'path', 'to'],
+      exclusive: ['as', 'to'],
     }),
     path: textFlag('Restore only this file or folder.', 'PATH'),
     ...backupFlags,
@@ -61,8 +64,10 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const autopilot = await this.open()
     const context = {command: this, autopilot, service: service!, flags}
     this.checkFlags(context)
+    if (flags.path !== undefined && flags['in-place'])
+      this.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service!))
     const backup = await backupToRestore(context, !flags.yes && this.format !== 'json')
-    if (flags.path !== undefined) return restorePath(context, backup, flags.path)
+    if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     return this.restore(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})
   }
@@ -80,18 +85,27 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const {autopilot, flags, service} = context
     const {target} = where
     const runs = autopilot.part(RestoreRuns)
-    const {backup, plan} = await this.unwrap(
+    const orderFor = (from: Backup, wanted: WantedPath | undefined): Async<RestoreOrder> =>
+      wanted === undefined
+        ? okAsync({...where, from})
+        : findPart(autopilot, service, from, wanted).map((part) => ({...where, from, part}))
+    const {order, plan} = await this.unwrap(
       withCopies(context, chosen, (from) =>
-        runs.preview(service, {...where, from}, flags.backup !== undefined).map((plan) => ({backup: from, plan})),
+        orderFor(from, flags.path === undefined ? undefined : {wanted: flags.path}).andThen((order) =>
+          runs.preview(service, order, flags.backup !== undefined).map((plan) => ({order, plan})),
+        ),
       ),
     )
+    const {from: backup, part} = order
     const wasEmpty = target !== undefined && isEmptyOrNew(target)
     let summary = ''
     const restoreFrom = (from: Backup): Async<object> =>
       safeTry(async function* () {
         // The attempt with a damaged replica may have left incomplete files.
         if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
-        const {summary: text, ...result} = yield* await runs.restore(service, {...where, from})
+        // A copy may store hard links differently, so that the confirmed path is looked up again.
+        const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
+        const {summary: text, ...result} = yield* await runs.restore(service, current)
         summary = text
         return ok(result)
       })
@@ -101,7 +115,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     return carryOut(this, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
       planned: () => text,
       done: () => summary,
-      progress: `restore ${backup.id}`,
+      progress: `restore ${part?.path ?? backup.id}`,
       ...('target' in preview && {nameKey: 'target'}),
       ...defined({question: confirmation?.question, answer: confirmation?.name}),
     })

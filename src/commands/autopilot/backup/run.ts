@@ -1,9 +1,13 @@
 import {Flags} from '@oclif/core'
 
 import {dryRunFlag} from '../../../cli/flags.js'
+import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
 import {BackupRuns} from '../../../autopilot/jobs/backup.js'
-import {withProblems} from '../../../autopilot/cli/findings.js'
+import {ScanBatch} from '../../../autopilot/jobs/scan.js'
+import {primaryTarget} from '../../../autopilot/settings/target.js'
+import type {DestinationForecast} from '../../../autopilot/jobs/forecast.js'
+import {reportSpace, withProblems} from '../../../autopilot/cli/findings.js'
 import {Monitor} from '../../../autopilot/monitoring/monitor.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/run-words.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
@@ -36,14 +40,23 @@ export default class AutopilotBackupRun extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
+    limitHeapGrowth()
     const accept = flags['accept-changes']
     const services = await this.services(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
-    if (flags['dry-run']) return this.preview(services, (service) => runs.preview(service), backupPreviewText)
+    if (flags['dry-run']) {
+      const targets = services.map((service) => primaryTarget(autopilot.settings, service))
+      const batch = new ScanBatch(autopilot, targets)
+      return this.preview(services, (service) => runs.preview(service, batch), backupPreviewText)
+    }
+
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {
       const options = {accept, parallel: flags.parallel, signal: this.signal}
-      const made = await runs.start(services, {...options, onDone})
+      const forecasts: DestinationForecast[] = []
+      const made = await runs.start(services, {...options, onDone, onForecast: (found) => forecasts.push(...found)})
+      const fitting = await reportSpace(this, forecasts)
+      if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))
       onPhase('copying')
       const copied = await new CopyRuns(autopilot).follow(made, options)
       // Warns if the next backups will not fit into their folder.

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {assess, soundParent} from '../../../../src/autopilot/catalog/verdict.js'
 import {chooseBackup} from '../../../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../../../src/autopilot/jobs/restore.js'
 import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
@@ -31,6 +32,44 @@ describe('the backup job', () => {
     expect(lab.primary.runs('db')).to.deep.equal(kept)
   })
 
+  it('wrong contents stay damage, and no backup from before their discovery serves as a parent', async () => {
+    await lab.nights(2)
+    const {catalog} = lab.autopilot
+    const replicas = () => catalog.replicas(lab.target())
+    const {checksum, id, sizeBytes} = replicas()[1]!.receipt
+    const at = lab.clock.now() + 1
+    catalog.observe(lab.target(), id, {kind: 'damaged', at, message: 'wrong contents', isStoredWrong: true})
+    for (let read = 1; read <= 30; read++)
+      catalog.observe(lab.target(), id, {kind: 'read', at: at + read, sizeBytes, ...defined({checksum})})
+    expect(assess(replicas()[1]!).condition).to.equal('damaged')
+    expect(soundParent(replicas())).to.equal(undefined)
+    const {run} = await lab.night()
+    expect(soundParent(replicas())).to.include({run})
+  })
+
+  it('a pooled destination is pruned once per run, and the results and the run history name the deleted backups', async () => {
+    addGit()
+    lab.primary.isPooled = true
+    const [first] = await lab.nights(2)
+    const {results, run} = await lab.night()
+    const expected = [[`db-${first}`], [`git-${first}`]]
+    expect(lab.primary.deletions).to.deep.equal([2])
+    expect(results.map((result) => result.ok && result.value.deleted)).to.deep.equal(expected)
+    expect(lab.autopilot.state.steps(run).map(({result}) => result?.['deleted'])).to.deep.equal(expected)
+    expect(lab.autopilot.state.activeRuns().size).to.equal(0)
+  })
+
+  it('a pooled destination keeps the old backups of a service that another run has locked since its backup', async () => {
+    addGit()
+    lab.primary.isPooled = true
+    await lab.nights(2)
+    lab.primary.onStore = ({service}) => {
+      if (service === 'git') lab.autopilot.state.lock('a restore', 'db')._unsafeUnwrap()
+    }
+    await lab.night()
+    expect([lab.primary.of('db').length, lab.primary.of('git').length]).to.deep.equal([3, 2])
+  })
+
   it('a failure to prune keeps the old backups with a warning and one alert', async () => {
     await lab.nights(2)
     for (const operation of ['delete', 'list'] as const) {
@@ -56,6 +95,17 @@ describe('the backup job', () => {
     lab.configureBackup({retention: {last: 1}})
     const {outcomes, run} = await lab.night()
     expect([outcomes, lab.primary.runs('db')]).to.deep.equal([['ok'], [run]])
+  })
+
+  it('a full destination also loses the expired backups of services outside of the run', async () => {
+    lab.configure({services: [serviceNamed('db'), serviceNamed('web')]})
+    const runs = await lab.nights(2)
+    lab.configure({services: [...lab.settings.services, serviceNamed('new')]})
+    lab.configureBackup({retention: {last: 1}})
+    lab.primary.capacity = 3
+    const {results} = await lab.backups.start([serviceNamed('new')], RUN_OPTIONS)
+    expect(results[0]).to.include({ok: true})
+    expect([lab.primary.runs('db'), lab.primary.runs('web')]).to.deep.equal([[runs[1]], [runs[1]]])
   })
 
   it('a damaged backup that the daily reread finds does not displace an older intact one', async () => {

@@ -102,6 +102,27 @@ describe('scanning a destination', () => {
 
       expect(new Set(reads).size).to.equal(30)
     })
+
+    for (const [readBack, expected] of [
+      [undefined, 7],
+      [{share: 0.5}, 3],
+      [{bytes: 2 * MIB}, 4],
+      [{share: 0}, 0],
+    ] as const) {
+      it(`three archives are reread ${expected} times in 60 days with read_back ${JSON.stringify(readBack)}`, async () => {
+        lab.configureBackup({maxAgeMs: 90 * DAY_MS, ...(readBack && {readBack})})
+        for (let age = 0; age < 3; age++)
+          lab.primary.plant('db', {time: lab.clock.now() - age * DAY_MS, sizeBytes: MIB})
+        await verify(true)
+        const before = lab.primary.reads.length
+        for (let day = 1; day <= 60; day++) {
+          lab.clock.advance(DAY_MS)
+          await lab.scan()
+        }
+
+        expect(lab.primary.reads.length - before).to.equal(expected)
+      })
+    }
   })
 
   describe('deleted backups', () => {

@@ -1,14 +1,20 @@
 import {decideRetention, keepsAll, KEEP_RULES, type KeepRule, type Retention} from '../../domain/backup/retention.js'
 import {DAY_MS} from '../../domain/time/duration.js'
-import {chunkBytes, differentBytes, type Chunks} from './chunks.js'
+import type {Receipt} from './records.js'
+import type {SurveyedFile} from './source.js'
 
 /** Days covered by each backup that a rule keeps. They tell how long it takes until the rule keeps its maximum number of backups. */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
-  ...{last: 0, hourly: 1 / 24, daily: 1, weekly: 7, monthly: 31, yearly: 366},
+  last: 0,
+  hourly: 1 / 24,
+  daily: 1,
+  weekly: 7,
+  monthly: 31,
+  yearly: 366,
 }
 /** Without retention rules, all backups are kept. The estimate is then made for this number of days. */
 const KEPT_DAYS = 365
-const MOST_BACKUPS = 5000
+const MAX_BACKUPS = 5000
 
 /** Position of a backup in time, measured in intervals of the schedule since the first backup. */
 export type Place = number
@@ -49,7 +55,7 @@ export function keptWhenFull(times: readonly number[], {intervalMs, retention, t
   const days = keepsAll(retention)
     ? KEPT_DAYS
     : Math.max(...KEEP_RULES.map((rule) => ((retention[rule] ?? 0) + 1) * RULE_DAYS[rule]))
-  const most = Math.min(MOST_BACKUPS, Math.max(retention.last ?? 0, Math.ceil((days * DAY_MS) / intervalMs)))
+  const most = Math.min(MAX_BACKUPS, Math.max(retention.last ?? 0, Math.ceil((days * DAY_MS) / intervalMs)))
   const full = kept(most).length
   // Searches for the earliest time at which this number of backups is reached.
   let [least, enough] = [0, most]
@@ -62,16 +68,14 @@ export function keptWhenFull(times: readonly number[], {intervalMs, retention, t
   return kept(enough)
 }
 
-/** The measured contents of a stored backup, or of one that would be made now. */
-export interface Version {
-  readonly place: Place
-  readonly sizeBytes: number
-  readonly archiveBytes: number
-  readonly chunks: Chunks
-}
+/** Source of the estimated changes: earlier backups, the modification times of files, or an assumption. */
+export type ChangeBasis = 'assumed' | 'backups' | 'times'
 
 /** The storage that a service needs, and how it changes from one backup to the next. */
 export interface StorageNeed {
+  /** Current size of the data. */
+  readonly sizeBytes: number
+  readonly changes: ChangeBasis
   /** Position of the newest version that was measured. */
   readonly place: Place
   readonly archiveBytes: number
@@ -86,83 +90,87 @@ export interface StorageNeed {
   replaced(distance: number): number
 }
 
+/** The data of a service as it is now. */
+export interface Present {
+  readonly sizeBytes: number
+  readonly files?: readonly SurveyedFile[]
+  /** Stored size divided by the size of the data. Default: that of the newest archive, or else 1. */
+  readonly ratios?: {readonly archive: number; readonly chunks: number}
+}
+
+type Recorded = Pick<Receipt, 'addedBytes' | 'sizeBytes' | 'storedBytes' | 'time'>
+
 /**
- * Derives the need from measured versions.
- * @param versions oldest first
+ * Derives the need of a service from the receipts of its backups. Returns undefined if there is nothing to derive it from.
+ * @param history oldest first
+ * @param present default: the data is as large as in the newest backup
  */
-export function needOf(versions: readonly [Version, ...Version[]]): StorageNeed {
-  const [first] = versions
-  const last = versions.at(-1) ?? first
-  const distance = last.place - first.place
-  const trust = trustIn(versions)
-  const added = differentBytes(last.chunks, first.chunks, trust) - differentBytes(first.chunks, last.chunks, trust)
-  return {
-    place: last.place,
-    archiveBytes: last.archiveBytes,
-    archiveGrowth: distance === 0 ? 0 : (last.archiveBytes - first.archiveBytes) / distance,
-    chunkBytes: chunkBytes(last.chunks),
-    chunkGrowth: distance === 0 ? 0 : added / distance,
-    replaced: replacedBetween(versions),
+export function needOf(
+  history: readonly Recorded[],
+  present: Present | undefined,
+  clock: {readonly intervalMs: number; readonly now: number},
+): StorageNeed | undefined {
+  const sizeBytes = (present ?? history.at(-1))?.sizeBytes
+  if (sizeBytes === undefined) return undefined
+  const archive = history.findLast((receipt) => receipt.storedBytes !== undefined && receipt.sizeBytes > 0)
+  const compression = (archive?.storedBytes ?? 1) / (archive?.sizeBytes ?? 1)
+  const ratios = present?.ratios ?? {archive: compression, chunks: compression}
+  const places = placesOf(
+    history.map(({time}) => time),
+    clock.intervalMs,
+  )
+  const steps = history
+    .slice(1)
+    .map((receipt, index) => (receipt.sizeBytes - history[index]!.sizeBytes) / (places[index + 1]! - places[index]!))
+  const growth = typical(steps) ?? 0
+  const need = {
+    sizeBytes,
+    place: places.at(-1) ?? 0,
+    archiveBytes: sizeBytes * ratios.archive,
+    archiveGrowth: growth * ratios.archive,
+    chunkBytes: sizeBytes * ratios.chunks,
+    chunkGrowth: growth * ratios.chunks,
   }
+
+  // Some data changes in every backup and some only once, so the differences add up more slowly than the time passes.
+  const replacing = (bytes: number) => (distance: number) =>
+    Math.min(sizeBytes, bytes * Math.sqrt(distance)) * ratios.chunks
+  // The oldest backup may be the first one, which added everything.
+  const added = typical(history.slice(1).flatMap(({addedBytes}) => addedBytes ?? []))
+  if (added !== undefined)
+    return {...need, changes: 'backups', replaced: replacing(Math.max(0, added - Math.max(0, growth)))}
+  const byTimes = replacedByTimes(present?.files ?? [], need, clock)
+  return byTimes === undefined
+    ? {...need, changes: 'assumed', replaced: replacing(sizeBytes * ASSUMED_CHANGE.files)}
+    : {...need, changes: 'times', replaced: byTimes}
 }
 
-/** Returns the weight of the measured compression. With more versions, a single unusual change matters less. */
-function trustIn({length}: readonly Version[]): number {
-  return (length - 1) / length
-}
-
-/**
- * Estimates how much data is replaced between two backups. If the same data change each time, distant backups differ as little as
- * consecutive ones. If other data change each time, the differences add up. The difference between the first and the last version
- * shows which case applies.
- */
-function replacedBetween(versions: readonly Version[]): StorageNeed['replaced'] {
-  const trust = trustIn(versions)
-  const pairs = versions.slice(1).map((later, index) => {
-    const earlier = versions[index] ?? later
-    return {distance: later.place - earlier.place, bytes: differentBytes(earlier.chunks, later.chunks, trust)}
-  })
-  if (pairs.length === 0) return () => 0
-  const least = Math.min(...pairs.map(({distance}) => distance))
-  const near = {distance: least, bytes: mean(pairs.flatMap(({bytes, distance}) => (distance === least ? bytes : [])))}
-  const [first, last] = [versions[0]!, versions.at(-1)!]
-  const far = {distance: last.place - first.place, bytes: differentBytes(first.chunks, last.chunks, trust)}
-  const slope =
-    far.distance === least || near.bytes === 0
-      ? 1
-      : Math.log(far.bytes / near.bytes) / Math.log(far.distance / near.distance)
-  const power = Math.min(1, Math.max(0, slope))
-  const most = chunkBytes(last.chunks)
-  return (distance) => Math.min(most, near.bytes * (distance / near.distance) ** power)
-}
-
-function mean(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0) / values.length
+/** Returns the mean without the most extreme value, so that one import or cleanup is not expected again every night. */
+function typical(values: readonly number[]): number | undefined {
+  const usual = values.toSorted((a, b) => Math.abs(a) - Math.abs(b)).slice(0, -1)
+  return usual.length === 0 ? undefined : sum(usual) / usual.length
 }
 
 /** Files of this size are assumed to change only in part, as the changed parts are unknown without an earlier backup. */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_PART = 0.1
-/** Assumed share of the data that changes from one backup to the next if nothing is known. */
-export const ASSUMED_CHANGE = 0.02
-
-export interface ChangedFile {
-  readonly sizeBytes: number
-  /** ms since 1970 */
-  readonly changedAt: number
-}
+/**
+ * Assumed share of the data that changes from one backup to the next if nothing is known. The large collections of files in a
+ * homelab are photos and other media, which are hardly ever modified.
+ */
+export const ASSUMED_CHANGE = {guests: 0.02, files: 0.002} as const
 
 /**
- * Estimates the changes from the modification times of the files, for services without earlier backups. Returns undefined if more
+ * Estimates the changes from the modification times of the files, for services without measured changes. Returns undefined if more
  * than half of the data are new: they were probably copied recently, so their times say nothing.
  */
-export function replacedByTimes(
-  files: readonly ChangedFile[],
+function replacedByTimes(
+  files: readonly SurveyedFile[],
   {chunkBytes: stored, chunkGrowth}: Pick<StorageNeed, 'chunkBytes' | 'chunkGrowth'>,
   {intervalMs, now}: {readonly intervalMs: number; readonly now: number},
 ): StorageNeed['replaced'] | undefined {
   const total = sum(files.map(({sizeBytes}) => sizeBytes))
-  const since = (distance: number): readonly ChangedFile[] =>
+  const since = (distance: number): readonly SurveyedFile[] =>
     files.filter(({changedAt}) => changedAt > now - distance * intervalMs)
   if (total === 0 || sum(since(1).map(({sizeBytes}) => sizeBytes)) > total / 2) return undefined
   return (distance) => {
@@ -177,11 +185,39 @@ export function replacedByShare(share: number, storedBytes: number): StorageNeed
   return (distance) => storedBytes * (1 - (1 - share) ** distance)
 }
 
+export interface StorageUse {
+  /** Storage for the existing backups, or for a first one. */
+  readonly nowBytes: number
+  /** Storage once the retention keeps its maximum number of backups. */
+  readonly fullBytes: number
+}
+
 /**
- * Returns the storage that these backups need together.
- * @param kept positions of the backups, oldest first
+ * Returns the storage for the backups of a service, as archives and as deduplicated chunks.
+ * @param times of the existing backups, in ms since 1970, oldest first. Without any, the first one is made `now`.
  */
-export function storageFor(
+export function storageUse(
+  need: StorageNeed,
+  times: readonly number[],
+  options: KeepOptions & {readonly now: number},
+): {
+  readonly backups: {readonly now: number; readonly full: number}
+  readonly archives: StorageUse
+  readonly chunks: StorageUse
+} {
+  const made = times.length === 0 ? [options.now] : times
+  const existing = placesOf(made, options.intervalMs)
+  const kept = keptWhenFull(made, options)
+  const [now, full] = [storageFor(need, existing), storageFor(need, kept)]
+  return {
+    backups: {now: times.length, full: kept.length},
+    archives: {nowBytes: now.archiveBytes, fullBytes: full.archiveBytes},
+    chunks: {nowBytes: now.chunkBytes, fullBytes: full.chunkBytes},
+  }
+}
+
+/** @param kept positions of the backups, oldest first */
+function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,
   kept: readonly Place[],
 ): {readonly archiveBytes: number; readonly chunkBytes: number} {

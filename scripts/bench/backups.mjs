@@ -1,0 +1,107 @@
+/** Measures what backups cost, and prints the table of docs/concepts/backup-cost.md. */
+import {execFileSync} from 'node:child_process'
+import {apiRequests, daemonWrites} from './cluster.mjs'
+import * as files from './files.mjs'
+import {resticPath} from './lab.mjs'
+
+const below = (limit, unit) => ({text: `below ${limit}${unit}`, unit, isMet: (value) => value < limit})
+const atMost = (limit) => ({text: `at most ${limit}`, unit: '', isMet: (value) => value <= limit})
+
+/** Each row has the name of a figure that `run` returns, a description and a target. */
+const SCENARIOS = {
+  cloud: {
+    run: files.unchangedNights,
+    rows: [
+      ['upload', 'Cloud upload on an unchanged night', below(1, ' %')],
+      ['download', 'Cloud download per unchanged night, averaged over 28', below(5, ' %')],
+      ['ssh', 'Bytes over SSH on an unchanged night', below(2, ' %')],
+    ],
+  },
+  changes: {
+    run: files.changedNights,
+    rows: [['upload', 'Cloud upload with 10,000 small files, 1 % changed', below(10, ' %')]],
+  },
+  restore: {
+    run: files.singleFile,
+    rows: [['megabytes', 'Bytes read to restore one 4 MB file from a 400 MB repository', below(40, ' MB')]],
+  },
+  'restic-cpu': {
+    run: files.resticCpu,
+    rows: [['ratio', 'CPU of an unchanged night with 100,000 files, relative to `restic backup`', atMost(2)]],
+  },
+  processes: {
+    run: files.resticProcesses,
+    rows: [['count', 'restic processes for five services', atMost(20)]],
+  },
+  'archive-cpu': {
+    run: files.archiveCpu,
+    rows: [['ratio', 'CPU of an archive, relative to `tar \\| zstd`', atMost(3)]],
+  },
+  requests: {
+    run: apiRequests,
+    rows: [
+      ['status', 'API requests of `autopilot status`, 200 guests on 3 nodes', atMost(30)],
+      ['dryRun', 'API requests of a dry run, 200 guests on 3 nodes', atMost(250)],
+    ],
+  },
+  daemon: {
+    run: daemonWrites,
+    // It mostly waits, so it runs at the same time as the others.
+    isBackground: true,
+    rows: [['megabytesPerHour', 'Disk writes of the daemon with 200 services', below(40, ' MB/h')]],
+  },
+  memory: {
+    run: files.peakMemory,
+    rows: [
+      ['backup', 'Peak memory of a backup of 400,000 files', below(300, ' MiB')],
+      ['restore', 'Peak memory of a single-file restore from 400,000 files', below(300, ' MiB')],
+    ],
+  },
+}
+
+export const SCENARIO_NAMES = Object.keys(SCENARIOS)
+
+/** Returns the figures of a scenario. After a failure it returns none, so that the other results are not lost. */
+async function measure(name, scale) {
+  const startedAt = Date.now()
+  try {
+    const figures = await SCENARIOS[name].run((count) => Math.ceil(count * scale))
+    console.error(`${name}: ${JSON.stringify(figures)} (${Math.round((Date.now() - startedAt) / 1000)} s)`)
+    return figures
+  } catch (error) {
+    console.error(`${name} failed: ${error.stack}`)
+    process.exitCode = 1
+    return {}
+  }
+}
+
+/** @param figure a number, or numbers by the form of the backup */
+function judge(figure, {isMet, unit}) {
+  if (figure === undefined) return {text: 'failed', isMet: false}
+  const values = typeof figure === 'number' ? [['', figure]] : Object.entries(figure)
+  const texts = values.map(([form, value]) => `${form} ${Number(value.toFixed(value < 10 ? 2 : 0))}${unit}`.trim())
+  return {text: texts.join(', '), isMet: values.every(([, value]) => isMet(value))}
+}
+
+/** Runs scenarios, prints their results as Markdown, and returns the number of missed targets. */
+export async function benchBackups(names, scale) {
+  const restic = execFileSync(resticPath(), ['version'], {encoding: 'utf8'}).split(' ', 2).join(' ')
+  const results = new Map()
+  for (const name of names) if (SCENARIOS[name].isBackground) results.set(name, measure(name, scale))
+  for (const name of names) if (!results.has(name)) results.set(name, await measure(name, scale))
+
+  const lines = ['| Measure | Target | Measured |', '| --- | --- | --- |']
+  let missed = 0
+  for (const name of names) {
+    const figures = await results.get(name)
+    for (const [figure, description, target] of SCENARIOS[name].rows) {
+      const {isMet, text} = judge(figures[figure], target)
+      if (!isMet) missed++
+      lines.push(`| ${description} | ${target.text} | ${text}${isMet ? '' : ' (missed)'} |`)
+    }
+  }
+
+  const sizes = scale === 1 ? '' : `, at ${scale} times the stated sizes`
+  console.log(`\nBackups with ${restic} and Node ${process.version}${sizes}\n\n${lines.join('\n')}`)
+  return missed
+}

@@ -1,0 +1,105 @@
+import path from 'node:path'
+import {okAsync} from 'neverthrow'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {FileEntry} from '../catalog/records.js'
+import type {Backup} from '../catalog/selection.js'
+import {isWithin} from '../programs/compose-project.js'
+import {absoluteName} from '../programs/tar.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {parentsOf} from '../sources/restore-part.js'
+import {listFiles, withoutChecksum} from './listing.js'
+
+export interface FolderEntry {
+  readonly name: string
+  readonly isFolder: boolean
+  /** Absent for a folder whose contents were not listed, and for entries without contents. */
+  readonly sizeBytes: number | undefined
+}
+
+export interface Folder {
+  /** Absolute path in the backup. */
+  readonly path: string
+  /** Folders come first. */
+  readonly entries: readonly FolderEntry[]
+}
+
+const KEPT_MS = 5 * 60_000
+const BY_NAME = new Intl.Collator('en', {numeric: true})
+
+/** Lists one folder of a backup at a time. */
+export class FolderBrowser {
+  /** The latest backup without an index. It would have to be read entirely for each folder. */
+  #scanned: {readonly key: string; readonly files: readonly FileEntry[]} | undefined
+  #timer: NodeJS.Timeout | undefined
+
+  /** @param wanted absolute path in the backup; by default, the first folder that has more than one subfolder or a file */
+  open(autopilot: Autopilot, service: ServiceSettings, backup: Backup, wanted: string | undefined): Async<Folder> {
+    const list = (folder: string): Async<Folder> =>
+      this.#list(autopilot, service, backup, folder).map((entries) => ({path: folder, entries}))
+    if (wanted !== undefined) return list(absoluteName(path.join('/', wanted)))
+
+    const descend = (folder: Folder): Async<Folder> => {
+      const [first] = folder.entries
+      if (folder.entries.length > 1 || first?.isFolder !== true) return okAsync(folder)
+      const below = path.join(folder.path, first.name)
+      // A forged name such as `..` would never lead deeper.
+      return below.length > folder.path.length ? list(below).andThen(descend) : okAsync(folder)
+    }
+    // Each level costs a listing, so the search starts where the components are.
+    return list(commonFolder(backup))
+      .andThen((folder) => (folder.entries.length > 0 ? okAsync(folder) : list('/')))
+      .andThen(descend)
+  }
+
+  #list(autopilot: Autopilot, service: ServiceSettings, backup: Backup, folder: string): Async<FolderEntry[]> {
+    const key = `${service.name} ${backup.id}`
+    const {add, sorted} = entriesIn(folder)
+    if (this.#scanned?.key === key) {
+      this.#timer?.refresh()
+      for (const file of this.#scanned.files) add(file)
+      return okAsync(sorted())
+    }
+
+    const files: FileEntry[] = []
+    const onScanned = (file: FileEntry): void => void files.push(withoutChecksum(file))
+    return listFiles(autopilot, service, backup, {paths: [folder], isShallow: true, select: add, onScanned}).map(() => {
+      if (files.length > 0) this.#keep(key, files)
+      return sorted()
+    })
+  }
+
+  #keep(key: string, files: readonly FileEntry[]): void {
+    this.#scanned = {key, files}
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => (this.#scanned = undefined), KEPT_MS).unref()
+  }
+}
+
+/** Returns the innermost path that contains all components of a backup. It may also be a file. */
+function commonFolder({components = []}: Backup): string {
+  const names = components.map(({name}) => name).filter((name) => path.isAbsolute(name))
+  const [first = '/'] = names
+  return [...parentsOf(first), first].findLast((folder) => names.every((name) => isWithin(name, folder))) ?? '/'
+}
+
+/** Sums up files by the entry of a folder that contains them, without keeping the files. */
+function entriesIn(folder: string): {
+  readonly add: (file: FileEntry) => undefined
+  readonly sorted: () => FolderEntry[]
+} {
+  const start = folder === '/' ? '/' : `${folder}/`
+  const entries = new Map<string, FolderEntry>()
+  return {
+    add({path: file, sizeBytes, type}) {
+      if (!file.startsWith(start) || file === start) return
+      const [name = '', below] = file.slice(start.length).split('/', 2)
+      const known = entries.get(name)
+      const isFolder = below !== undefined || type === 'directory' || known?.isFolder === true
+      const total = sizeBytes === undefined ? known?.sizeBytes : sizeBytes + (known?.sizeBytes ?? 0)
+      entries.set(name, {name, isFolder, sizeBytes: total})
+    },
+    sorted: () =>
+      [...entries.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || BY_NAME.compare(a.name, b.name)),
+  }
+}

@@ -1,0 +1,92 @@
+import path from 'node:path'
+import {err, ok, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {FileQuery} from '../catalog/destination.js'
+import type {Async} from '../catalog/payload.js'
+import type {FileEntry} from '../catalog/records.js'
+import type {BackupPart} from '../catalog/restorer.js'
+import {shortBackupId, type Backup} from '../catalog/selection.js'
+import {openBackup, readFileList} from '../jobs/backups.js'
+import {isWithin} from '../programs/compose-project.js'
+import {absoluteName} from '../programs/tar.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {filesInTar} from '../sources/unpack.js'
+
+export interface WantedPath {
+  /** Path in the backup. It may be relative to a folder of the service. */
+  readonly wanted: string
+  /** True if `wanted` is exactly as `listFiles` returns it. */
+  readonly isExact?: boolean
+}
+
+/** Lists a backup of files or of a container. Fails with `not-supported` for disk images. */
+export function listFiles(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  query: FileQuery,
+): Async<readonly FileEntry[]> {
+  return safeTry(async function* () {
+    const indexed = await readFileList(autopilot, service, backup, query)
+    if (indexed.isOk() || indexed.error.kind !== 'not-supported') return indexed
+
+    // The archive of a container is stored without a file list.
+    const {stream} = yield* openBackup(autopilot, service, backup)
+    return stream?.format === 'tar' ? filesInTar((sink) => stream.read(sink), query) : err(indexed.error)
+  })
+}
+
+/** Finds a file or folder, and lists everything in it except for directories. Fails with `not-found`. */
+export function findPath(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  {isExact = false, wanted}: WantedPath,
+): Async<{readonly path: string; readonly files: readonly FileEntry[]}> {
+  const components = (backup.components ?? []).map(({name}) => name)
+  const roots = isExact ? ['/'] : [...service.paths, ...components, '/']
+  const paths = [...new Set(roots.map((root) => absoluteName(path.join('/', root, wanted))))]
+  return listFiles(autopilot, service, backup, {paths, select: withoutChecksum}).andThen((listed) => {
+    const found = paths.find((candidate) => listed.some((file) => isWithin(file.path, candidate)))
+    if (found === undefined) {
+      const base =
+        isExact || service.paths.length === 0 ? '' : `A relative path starts in ${service.paths.join(' or ')}. `
+      return fail('not-found', `${shortBackupId(backup.id)} has no ${wanted}`, {
+        hint: `${base}For a deleted file, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
+      })
+    }
+
+    return ok({path: found, files: listed.filter((file) => file.type !== 'directory' && isWithin(file.path, found))})
+  })
+}
+
+/** Finds a file or folder, and describes it for a restore. Fails with `not-found`. */
+export function findPart(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  wanted: WantedPath,
+): Async<BackupPart> {
+  return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => {
+    const links = new Map<string, string>()
+    for (const {link = '', path: file, type} of files) {
+      // The list does not have the bytes of a name that is not UTF-8, so that the contents would get a wrong name.
+      if (type !== 'link' || file.includes('\uFFFD')) continue
+      if (!isWithin(absoluteName(link), found)) links.set(absoluteName(link), file)
+    }
+
+    return {
+      path: found,
+      files: files.length,
+      sizeBytes: files.reduce((sum, file) => sum + (file.sizeBytes ?? 0), 0),
+      ...(links.size > 0 && {outsideLinks: [...links].map(([stored, link]) => ({stored, link}))}),
+    }
+  })
+}
+
+/** Drops the fields that only a comparison of backups needs, which halves the memory of a long list. */
+export function withoutChecksum({link, path: file, sizeBytes, type}: FileEntry): FileEntry {
+  return {path: file, type, ...defined({sizeBytes, link})}
+}

@@ -1,0 +1,96 @@
+import type {FileEntry} from '../records.js'
+import {FileStore} from './file-store.js'
+import {Selection} from './selection.js'
+
+/**
+ * The file list of a backup, as rows of a store. Iterating over the table gives all entries. The methods see only regular files
+ * and hard links, and only the later entry of a path that is listed twice.
+ */
+export class FileTable implements Iterable<FileEntry> {
+  #rows: Int32Array
+  #rowCount = 0
+  /** The rows of the files, in the order of the list. */
+  #fileRows: Int32Array
+  #fileCount = 0
+  /** By path ID: the position in `#fileRows` plus one, or zero. */
+  #positions: Int32Array
+
+  constructor(readonly store = new FileStore()) {
+    this.#rows = new Int32Array(store.pathCount)
+    this.#fileRows = new Int32Array(store.pathCount)
+    this.#positions = new Int32Array(store.pathCount)
+  }
+
+  /** Converts a list, unless it is a table in that store already. */
+  static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
+    if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
+    const table = new FileTable(store)
+    for (const entry of entries) table.add(entry)
+    return table
+  }
+
+  add(entry: FileEntry): void {
+    const row = this.store.add(entry)
+    this.#rows = withValue(this.#rows, this.#rowCount++, row)
+    if (entry.type !== 'file' && entry.type !== 'link') return
+    const id = this.store.pathIdAt(row)
+    if (this.#rowOf(id) === undefined) this.#positions = withValue(this.#positions, id, ++this.#fileCount)
+    this.#fileRows = withValue(this.#fileRows, this.#positions[id]! - 1, row)
+  }
+
+  [Symbol.iterator](): Iterator<FileEntry> {
+    return this.#select(this.#rows, this.#rowCount)[Symbol.iterator]()
+  }
+
+  has(path: string): boolean {
+    return this.get(path) !== undefined
+  }
+
+  get(path: string): FileEntry | undefined {
+    const id = this.store.pathIdOf(path)
+    const row = id === undefined ? undefined : this.#rowOf(id)
+    return row === undefined ? undefined : this.store.at(row)
+  }
+
+  values(): Selection<FileEntry> {
+    return this.#select(this.#fileRows, this.#fileCount)
+  }
+
+  filter(matches: (file: FileEntry) => boolean): Selection<FileEntry> {
+    return this.values().filter(matches)
+  }
+
+  /**
+   * Returns the files that `isChanged` confirms. It is not asked about files whose row both tables share.
+   * @param other a table in the same store
+   * @param suspects paths that may have changed although they are listed identically
+   */
+  changedFrom(
+    other: FileTable,
+    suspects: Pick<ReadonlySet<string>, 'has'> | undefined,
+    isChanged: (file: FileEntry, otherVersion: FileEntry | undefined) => boolean,
+  ): Selection<FileEntry> {
+    return this.values().filter((file, row) => {
+      const otherRow = other.#rowOf(this.store.pathIdAt(row))
+      if (otherRow === row && suspects?.has(file.path) !== true) return false
+      return isChanged(file, otherRow === undefined ? undefined : this.store.at(otherRow))
+    })
+  }
+
+  #rowOf(pathId: number): number | undefined {
+    const position = this.#positions[pathId] ?? 0
+    return position === 0 ? undefined : this.#fileRows[position - 1]
+  }
+
+  #select(rows: Int32Array, count: number): Selection<FileEntry> {
+    return new Selection(rows.subarray(0, count), (row) => this.store.at(row))
+  }
+}
+
+/** Sets a value. Returns a larger copy of the array if the index is beyond its end. */
+function withValue(numbers: Int32Array, index: number, value: number): Int32Array {
+  const target = index < numbers.length ? numbers : new Int32Array(Math.ceil(index * 1.5) + 16)
+  if (target !== numbers) target.set(numbers)
+  target[index] = value
+  return target
+}

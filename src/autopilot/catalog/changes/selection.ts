@@ -1,0 +1,63 @@
+/** A list that keeps only row numbers, and creates its items on demand. All files of a backup may be in it. */
+export class Selection<T> implements Iterable<T> {
+  constructor(
+    private readonly rows: Int32Array,
+    private readonly itemAt: (row: number) => T,
+  ) {}
+
+  get length(): number {
+    return this.rows.length
+  }
+
+  *[Symbol.iterator](): Generator<T> {
+    for (const row of this.rows) yield this.itemAt(row)
+  }
+
+  filter(matches: (item: T, row: number) => boolean): Selection<T> {
+    const {rows} = this
+    const isKept = new Uint8Array(rows.length)
+    let count = 0
+    for (let index = 0; index < rows.length; index++) {
+      if (!matches(this.itemAt(rows[index]!), rows[index]!)) continue
+      isKept[index] = 1
+      count++
+    }
+
+    if (count === rows.length) return this
+    const kept = new Int32Array(count)
+    for (let index = 0, filled = 0; filled < count; index++) if (isKept[index] === 1) kept[filled++] = rows[index]!
+    return new Selection(kept, this.itemAt)
+  }
+
+  /** `convert` runs whenever an item is read. */
+  map<U>(convert: (item: T, row: number) => U): Selection<U> {
+    return new Selection(this.rows, (row) => convert(this.itemAt(row), row))
+  }
+
+  find(matches: (item: T) => boolean): T | undefined {
+    const found = this.rows.find((row) => matches(this.itemAt(row)))
+    return found === undefined ? undefined : this.itemAt(found)
+  }
+
+  some(matches: (item: T) => boolean): boolean {
+    return this.rows.some((row) => matches(this.itemAt(row)))
+  }
+
+  every(matches: (item: T) => boolean): boolean {
+    return this.rows.every((row) => matches(this.itemAt(row)))
+  }
+
+  take(count: number): T[] {
+    return Array.from(this.rows.subarray(0, count), (row) => this.itemAt(row))
+  }
+
+  /** @param other a part of this list, in the same order */
+  without(other: Selection<unknown>): Selection<T> {
+    let next = 0
+    return this.filter((_, row) => {
+      const isInOther = row === other.rows[next]
+      if (isInOther) next++
+      return !isInOther
+    })
+  }
+}

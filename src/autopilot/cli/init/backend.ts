@@ -1,0 +1,134 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import type {BaseCommand} from '../../../cli/base-command.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {needOf, storageUse} from '../../catalog/forecast.js'
+import type {DraftChoices} from '../../file/draft.js'
+import {passwordFile} from '../../destinations/restic/login.js'
+import {freeSpace, keepOptions} from '../../jobs/forecast.js'
+import type {Programs} from '../../programs/program.js'
+import {repositoryAddress, withoutLogin} from '../../settings/location.js'
+import type {AutopilotSettings, BackupSettings} from '../../settings/settings.js'
+import {hasArchives} from '../../sources/backup-folders.js'
+import {doesAnswer} from '../../state/backup-folder.js'
+
+type Backend = BackupSettings['backend']
+
+/** Package managers, and the commands with which they install restic. Homebrew refuses to run as root. */
+const INSTALLERS = [
+  // The update also fails if only one source does, such as the enterprise repository of Proxmox VE without a subscription.
+  {manager: 'apt-get', commands: ['apt-get update', 'apt-get install --yes restic']},
+  {manager: 'dnf', commands: ['dnf install --assumeyes restic']},
+  {manager: 'pacman', commands: ['pacman --sync --noconfirm restic']},
+  {manager: 'zypper', commands: ['zypper --non-interactive install restic']},
+  {manager: 'apk', commands: ['apk add restic']},
+  {manager: 'brew', commands: ['brew install restic']},
+] as const
+
+const WITHOUT_RESTIC =
+  'restic is not installed, so each backup of files is a full archive: with this retention policy, they need about 30 times the size of the files. To store only changes, install restic and set backend: restic before the first backup'
+
+interface BackendChoice {
+  readonly backend?: Backend | undefined
+  readonly 'install-restic'?: boolean | undefined
+  readonly root: string | undefined
+  /** False if nothing in the new config file uses the backend yet. */
+  readonly storesFiles: boolean
+  /** True if the user is answering questions. */
+  readonly isAsked: boolean
+  readonly uid: number | undefined
+}
+
+/** Returns the backend for a new config file. Installs restic only if the user agrees or has passed `--install-restic`. */
+export async function chooseBackend(command: BaseCommand, choice: BackendChoice, programs: Programs): Promise<Backend> {
+  const {root} = choice
+  const existing = root === undefined ? undefined : await existingBackend(root)
+  const wanted = choice.backend ?? existing
+  if (choice.backend === undefined && existing === 'files')
+    command.note(`${root} already has archives, so the backend remains files. To store only changes: --backend restic`)
+  else if (existing !== undefined && existing !== wanted)
+    await command.warning(`the backups that are already in ${root} can be restored only with backend: ${existing}`)
+  if (wanted === 'files') return wanted
+  if ((await isInstalled('restic', programs)) || (await offerRestic(command, choice, programs))) return 'restic'
+
+  if (wanted === 'restic') await command.warning('restic is not installed, so backups of files will fail until it is')
+  else if (choice.storesFiles) await command.warning(WITHOUT_RESTIC)
+  return wanted ?? 'files'
+}
+
+/** Returns true if restic was installed. */
+async function offerRestic(command: BaseCommand, choice: BackendChoice, programs: Programs): Promise<boolean> {
+  const isRequested = choice['install-restic'] === true
+  if (!isRequested && !choice.isAsked) return false
+  const line = await installCommand(programs, choice.uid)
+  if (line === undefined) {
+    await command.warning('cannot install restic: no known package manager. To download it: https://restic.net')
+    return false
+  }
+
+  const question = `With restic, backups of files store only changes. Install it (${line})?`
+  if (!isRequested && !(await command.unwrap(command.prompt.confirm(question, '--install-restic', true)))) return false
+  // No progress display, because sudo may ask for a password on the terminal.
+  command.note('installing restic')
+  const installed = await programs.run({command: '/bin/sh', args: ['-c', line]})
+  if (installed.isErr()) await command.warning(`cannot install restic: ${installed.error.message}`)
+  return installed.isOk() && isInstalled('restic', programs)
+}
+
+async function isInstalled(program: string, programs: Programs): Promise<boolean> {
+  return (await programs.run({command: '/bin/sh', args: ['-c', 'command -v "$0"', program]})).isOk()
+}
+
+/** Returns the shell command that installs restic on this machine; undefined if it has no known package manager. */
+async function installCommand(programs: Programs, uid: number | undefined): Promise<string | undefined> {
+  for (const {commands, manager} of INSTALLERS) {
+    if (!(await isInstalled(manager, programs))) continue
+    const prefix = uid === 0 || manager === 'brew' ? '' : 'sudo '
+    return commands.map((command) => prefix + command).join('; ')
+  }
+
+  return undefined
+}
+
+/** Returns the backend of the backups that a folder already has. With another backend, they would be neither listed nor pruned. */
+async function existingBackend(root: string): Promise<Backend | undefined> {
+  if (!(await doesAnswer(root))) return undefined
+  if (fs.existsSync(path.join(root, 'restic', 'config'))) return 'restic'
+  return hasArchives(root) ? 'files' : undefined
+}
+
+/**
+ * Returns a line for each repository of a new config file, which says where its password is.
+ * @param drafted the copies as they are written in that file
+ */
+export async function passwordLines(
+  {backup, copies}: AutopilotSettings,
+  drafted: NonNullable<DraftChoices['copies']>,
+): Promise<string[]> {
+  const lines: string[] = []
+  for (const [index, settings] of [backup, ...copies.map((copy) => copy.backup)].entries()) {
+    const address = repositoryAddress(settings)
+    if (address === undefined) continue
+    const given = drafted[index - 1]?.['repository_password_file']
+    if (typeof given !== 'string' && !(await doesAnswer(address))) continue
+    const where =
+      typeof given === 'string' ? `It is in ${given}` : `The first backup saves it in ${passwordFile(address)}`
+    lines.push(
+      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${where}. The recovery kit includes it: homelab autopilot recovery-kit`,
+    )
+  }
+
+  return lines
+}
+
+/** Says how much data fits into the backup folder, for a config file without services of files. */
+export async function capacityLine(settings: AutopilotSettings, now: number): Promise<string | undefined> {
+  const {backend, root} = settings.backup
+  const free = root === undefined ? undefined : await freeSpace(root)
+  if (free === undefined || free === 0) return undefined
+  const options = keepOptions({settings, timing: {now: () => now}})
+  const {archives, chunks} = storageUse(needOf([], {sizeBytes: free}, options)!, [], options)
+  const neededBytes = backend === 'restic' ? chunks.fullBytes : archives.fullBytes + free
+  const fitting = Math.round(free * (free / neededBytes))
+  return `${root} has ${formatSize(free)} free: with this retention policy, that is enough for about ${formatSize(fitting)} of files`
+}

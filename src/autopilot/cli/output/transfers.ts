@@ -1,0 +1,21 @@
+import {printable, textWidth, truncateMiddle} from '../../../cli/output/text-width.js'
+import {transferText, type TransferStatus} from '../../settings/transfer.js'
+
+/** More lines could exceed the height of the terminal, and could not be erased. */
+const MAX_LINES = 8
+const MIN_NAME_WIDTH = 8
+/** The widest line without its name, with an indent. A fixed width keeps the names from changing with the figures. */
+const RESERVED_WIDTH = '    backing up  1023 MiB of ~1023 GiB, 11.5 MiB/s, 23h 59m left '.length
+
+/** Formats transfers for a terminal, one line each. */
+export function transferLines(transfers: readonly TransferStatus[], columns: number): string[] {
+  const shown = transfers.slice(0, MAX_LINES)
+  const names = shown.map(({name}) =>
+    truncateMiddle(printable(name), Math.max(MIN_NAME_WIDTH, columns - RESERVED_WIDTH)),
+  )
+  const width = Math.max(0, ...names.map((name) => textWidth(name)))
+  const lines = shown.map((transfer, index) =>
+    `  ${names[index]!.padEnd(width)}  ${transfer.action.padEnd(10)}  ${transferText(transfer)}`.trimEnd(),
+  )
+  return transfers.length > MAX_LINES ? [...lines, `  and ${transfers.length - MAX_LINES} more`] : lines
+}

@@ -1,0 +1,90 @@
+import {deflateRawSync, inflateRawSync} from 'node:zlib'
+import type {Async, FileSet, ListedFile} from '../../../catalog/payload.js'
+import {sortKey, type IndexEntry} from './index-file.js'
+
+/** Limits the memory that a host can occupy. It is enough for about three million files. */
+const MAX_LISTING_BYTES = 400 * 2 ** 20
+/** Sorts before every name, and occurs in no valid key. */
+const SEPARATOR = '\0\0'
+
+/** A `ListedFile` as one string, which sorts by `sortKey` and needs a third of the memory. */
+export type PackedFile = string
+
+const FILES_PER_BLOCK = 1000
+
+/** A list of files that stays compressed in memory for the hours that a backup may take. */
+export class PackedList {
+  length = 0
+  readonly #blocks: Buffer[] = []
+  #last: PackedFile[] = []
+
+  push(file: PackedFile): void {
+    this.length++
+    if (this.#last.push(file) < FILES_PER_BLOCK) return
+    // A packed file contains no slash.
+    this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
+    this.#last = []
+  }
+
+  /** Returns the files from an index on. */
+  *from(start = 0): Generator<PackedFile, undefined> {
+    const first = Math.floor(start / FILES_PER_BLOCK)
+    for (let index = first; index <= this.#blocks.length; index++) {
+      const block = this.#blocks[index]
+      const files = block === undefined ? this.#last : inflateRawSync(block).toString('latin1').split('/')
+      yield* index === first ? files.slice(start % FILES_PER_BLOCK) : files
+    }
+  }
+}
+
+/** Returns the files of a source in the order of an index, and its warnings. */
+export function sortedListing(files: FileSet): Async<[PackedList, readonly string[]]> {
+  const listing: PackedFile[] = []
+  let bytes = 0
+  const listed = files.list(({fingerprint, inode, path, sizeBytes}) => {
+    if (/\/\.{0,2}\/|\/\.{1,2}$/.test(path)) throw new Error('the list of files has an invalid path')
+    const packed = [sortKey(path), sizeBytes, inode, fingerprint].join(SEPARATOR)
+    bytes += packed.length
+    if (bytes > MAX_LISTING_BYTES) throw new Error('there are too many files')
+    listing.push(packed)
+  })
+  return listed.map((warnings) => {
+    const sorted = new PackedList()
+    // Paths that overlap list a file twice.
+    for (const [index, file] of listing.sort().entries())
+      if (keyOf(file) !== keyOf(listing[index - 1])) sorted.push(file)
+    listing.length = 0
+    return [sorted, warnings]
+  })
+}
+
+function keyOf(file: PackedFile | undefined): string | undefined {
+  return file?.slice(0, file.indexOf(SEPARATOR))
+}
+
+export function unpack(file: PackedFile): ListedFile {
+  const [key = '', size, inode = '', fingerprint = ''] = file.split(SEPARATOR)
+  return {
+    path: `/${key.replaceAll('\0', '/')}`,
+    sizeBytes: Number(size),
+    inode: inode === '' ? undefined : inode,
+    fingerprint: fingerprint === '' ? undefined : fingerprint,
+  }
+}
+
+/** Calls `visit` for each listed file, with its entry in the index if it has one. */
+export async function joinIndex(
+  listing: PackedList,
+  index: AsyncIterable<IndexEntry>,
+  visit: (file: PackedFile, stored?: IndexEntry) => void,
+): Promise<void> {
+  const files = listing.from()
+  let file = files.next().value
+  for await (const stored of index) {
+    const key = sortKey(stored.path)
+    for (; file !== undefined && keyOf(file)! <= key; file = files.next().value)
+      visit(file, keyOf(file) === key ? stored : undefined)
+  }
+
+  for (; file !== undefined; file = files.next().value) visit(file)
+}

@@ -1,0 +1,61 @@
+import {splitRecords, type Chunks} from '../../../programs/streams.js'
+import type {TarEntry} from '../../../programs/tar-entries.js'
+import {toText} from '../../../programs/tar-format.js'
+import type {FileEntry} from '../../../catalog/records.js'
+
+/** The file in a snapshot that has the exact metadata of all other files: one JSON entry per line, in the order of `sortKey`. */
+export const INDEX_FILE = '/.homelab-index.jsonl'
+
+export interface IndexEntry extends TarEntry {
+  /** Checksum of a regular file. Holes count as zeros. */
+  readonly sha256?: string | undefined
+  /** See `ListedFile`. */
+  readonly fingerprint?: string | undefined
+  readonly inode?: string | undefined
+  /** Distinguishes versions of a file that have the same size and modification time. See `mirrorTime`. */
+  readonly revision?: number | undefined
+}
+
+/** Returns a string that sorts as restic walks a snapshot: by bytes, and each directory directly before its contents. */
+export function sortKey(path: string): string {
+  return path.slice(1).replaceAll('/', '\0')
+}
+
+/** Parses an index. Throws if it is malformed. */
+export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, undefined> {
+  for await (const line of splitRecords(chunks, '\n')) {
+    const entry = JSON.parse(line) as IndexEntry
+    const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
+    if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the index has an invalid entry')
+    yield entry
+  }
+}
+
+/**
+ * Returns a function that turns each further name of a file into a hard link. The snapshot has the contents under every name,
+ * so any subset of the entries is complete.
+ */
+export function hardLinker(): (entry: IndexEntry) => IndexEntry {
+  const firstNames = new Map<string, string>()
+  return (entry) => {
+    const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
+    if (inode === undefined) return entry
+    // The file may have been replaced between the reads of two names.
+    const key = `${inode} ${type} ${sha256 ?? entry.link}`
+    const first = firstNames.get(key)
+    if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}
+    firstNames.set(key, path)
+    return entry
+  }
+}
+
+/** Returns the files of an index as they would be listed from a tar archive. */
+export async function* listIndex(chunks: Chunks): AsyncGenerator<FileEntry> {
+  const linked = hardLinker()
+  for await (const entry of readIndex(chunks)) {
+    const {link, mtime, path, sha256, size, type} = linked(entry)
+    const modifiedAt = Math.floor(Number(mtime))
+    if (sha256 !== undefined) yield {path: toText(path), type, modifiedAt, sizeBytes: size, sha256}
+    else yield {path: toText(path), type, modifiedAt, ...(link !== undefined && {link: toText(link)})}
+  }
+}

@@ -1,0 +1,262 @@
+import {createHash, type Hash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {pipeline} from 'node:stream/promises'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failure} from '../../../../domain/failure.js'
+import type {Async, FileSet} from '../../../catalog/payload.js'
+import {sha256Of, type Chunks} from '../../../programs/streams.js'
+import {extentsOf, type Take, type TarEntry} from '../../../programs/tar-entries.js'
+import type {ByteString} from '../../../programs/tar-format.js'
+import {joinIndex, PackedList, unpack, type PackedFile} from './changes.js'
+import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
+import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
+
+const ZEROS = Buffer.alloc(2 ** 16)
+/** Limits the memory that a host can occupy with attributes. */
+const MAX_METADATA_BYTES = 2 ** 28
+
+/** The entries that were read from the source, as JSON to save memory. Undefined for a file that has been deleted. */
+type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
+
+/** What restic should find in the mirror. */
+export interface Expected {
+  /** Number of regular files, including the index. */
+  readonly files: number
+  /** How many of them have real contents. Each of these differs from the parent snapshot in size or time. */
+  readonly filled: number
+  /** False if another process has written to one of those since the update. All later backups would inherit its contents. */
+  isUntouched(): Async<boolean>
+}
+
+/**
+ * A local stand-in for the files of a service, which restic backs up. Only changed files have contents, and only until restic has
+ * read them. The mirror is a cache: the index of a snapshot is enough to rebuild it. Methods fail with `not-supported` if the
+ * cache folder cannot hold the files.
+ */
+export class Mirror {
+  /** The working directory of restic. */
+  readonly root: string
+  readonly #index: string
+  readonly #incoming: string
+  /** Names the snapshot tree to which the index belongs. */
+  readonly #state: string
+  #checksum: string | undefined
+  #hollow: (() => void) | undefined
+
+  constructor(readonly folder: string) {
+    this.root = path.join(folder, 'files')
+    this.#index = path.join(this.root, INDEX_FILE)
+    this.#incoming = path.join(folder, 'incoming')
+    this.#state = path.join(folder, 'state')
+  }
+
+  /** Creates the mirror, and returns the ID of the snapshot tree that its index describes, if that is certain. */
+  open(): Async<string | undefined> {
+    return this.#try(async () => {
+      fs.mkdirSync(this.root, {recursive: true, mode: 0o700})
+      fs.chmodSync(this.folder, 0o700)
+      fs.rmSync(this.#incoming, {recursive: true, force: true})
+      fs.mkdirSync(this.#incoming)
+      this.#checksum = await sha256Of(this.readIndex()).catch(() => undefined)
+      const [tree, checksum] = (await fs.promises.readFile(this.#state, 'utf8').catch(() => '')).split(' ')
+      return checksum !== undefined && checksum === this.#checksum ? tree : undefined
+    })
+  }
+
+  /** Records that a snapshot has the current index. */
+  recordSnapshot(tree: string): Async<void> {
+    return this.#try(() => fs.writeFileSync(this.#state, `${tree} ${this.#checksum}`))
+  }
+
+  readIndex(): Chunks {
+    return fs.createReadStream(this.#index)
+  }
+
+  /** Replaces the index with that of a snapshot. Throws the errors of the filesystem. */
+  async replaceIndex(chunks: Chunks | Iterable<Uint8Array>): Promise<void> {
+    await pipeline(chunks, fs.createWriteStream(this.#index, {mode: 0o600}))
+    this.#checksum = await sha256Of(this.readIndex())
+  }
+
+  freeBytes(): Async<number> {
+    return this.#try(() => {
+      const {bavail, bsize} = fs.statfsSync(this.folder)
+      return bavail * bsize
+    })
+  }
+
+  /** Returns the listed files that are not in the index, or have changed. */
+  changedFiles(listing: PackedList, hasParent: boolean): Async<PackedList> {
+    return this.#try(async () => {
+      if (!hasParent) await this.replaceIndex([])
+      const changed = new PackedList()
+      await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {
+        const {fingerprint} = unpack(file)
+        if (fingerprint === undefined || fingerprint !== stored?.fingerprint) changed.push(file)
+      })
+      return changed
+    })
+  }
+
+  /** Reads files from the source. They are saved under numbers, so the host's names play no part yet. */
+  fetch(source: FileSet, batch: readonly PackedFile[], maxBytes: number): Async<[Fetched, readonly string[]]> {
+    const fetched = new Map(batch.map((file) => [unpack(file).path, undefined as ReturnType<Fetched['get']>]))
+    let count = 0
+    let dataBytes = 0
+    let metadataBytes = 0
+    const save = async (entry: TarEntry, take: Take): Promise<void> => {
+      const isExpected = fetched.has(entry.path) && fetched.get(entry.path) === undefined && entry.type !== 'link'
+      if (!isExpected) throw new Error('the host sent a file that was not requested')
+      dataBytes += entry.size
+      if (dataBytes > maxBytes) throw new Error(`the files have outgrown the free space in ${this.folder}`)
+      const number = count++
+      const sha256 = entry.type === 'file' ? await saveFile(this.#incomingFile(number), entry, take) : undefined
+      const json = JSON.stringify({...entry, sha256})
+      metadataBytes += json.length
+      if (metadataBytes > MAX_METADATA_BYTES) throw new Error('the attributes of the files are too large')
+      fetched.set(entry.path, {json, number})
+    }
+
+    return safeTry(async function* () {
+      const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
+      const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
+      // tar warns about a file that was deleted. Database copies are never deleted during a backup.
+      if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
+        return fail('check-failed', 'the archive is incomplete: tar did not send all files')
+      return ok<[Fetched, readonly string[]]>([fetched, warnings])
+    })
+  }
+
+  /** Brings the files and the index up to date. A changed file that was not fetched yet keeps its old version. */
+  update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<Expected> {
+    // tar also pads a file with zeros after a read error, which leaves its fingerprint as it is. The next backup reads it again.
+    const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
+    return this.#try(async () => {
+      const tree = new MirrorTree(this.root)
+      const index = new LineWriter(path.join(this.#incoming, 'index'))
+      const filled: string[] = []
+      let files = 1
+      this.#hollow = () => {
+        for (const line of filled) tree.hollow(JSON.parse(line) as IndexEntry)
+      }
+
+      await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {
+        const {fingerprint: listed, inode, path: name} = unpack(file)
+        const fingerprint = mayBePadded ? undefined : listed
+        const received = fetched.get(name)
+        const fresh = received && withRevision({...(JSON.parse(received.json) as IndexEntry), fingerprint}, stored)
+        const entry = fetched.has(name) ? fresh : stored
+        if (entry === undefined) return
+        const contents = received && entry.type === 'file' ? this.#incomingFile(received.number) : undefined
+        const line = JSON.stringify(entry.inode === inode ? entry : {...entry, inode})
+        tree.add(entry, contents)
+        index.write(line)
+        if (entry.type === 'file') files++
+        if (contents !== undefined) filled.push(line)
+      })
+      tree.finish()
+
+      const checksum = index.end()
+      const isChanged = checksum !== this.#checksum
+      if (isChanged) fs.renameSync(index.file, this.#index)
+      else fs.rmSync(index.file)
+      // With a time that depends on the contents, restic reads the index exactly if it has changed, even after a rebuild.
+      const time = Number.parseInt(checksum.slice(0, 7), 16)
+      if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
+      this.#checksum = checksum
+      const written = [INDEX_FILE, ...filled.map((line) => (JSON.parse(line) as IndexEntry).path)]
+      const times = written.map((name) => tree.changeTime(name))
+      const isUntouched = () => this.#try(() => written.every((name, at) => tree.changeTime(name) === times[at]))
+      return {files, filled: filled.length + Number(isChanged), isUntouched}
+    })
+  }
+
+  /** Frees the space of the fetched files. Never fails, because the next update repairs what is left. */
+  async release(): Promise<void> {
+    await this.#try(() => this.#hollow?.())
+    this.#hollow = undefined
+    await this.#try(() => {
+      for (const name of fs.readdirSync(this.#incoming)) fs.rmSync(path.join(this.#incoming, name))
+    })
+  }
+
+  /** Never fails. */
+  async remove(): Promise<void> {
+    await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
+  }
+
+  #incomingFile(number: number): string {
+    return `${this.#incoming}/${number}`
+  }
+
+  #try<T>(operation: () => Promise<T> | T): Async<T> {
+    return ResultAsync.fromPromise(Promise.resolve().then(operation), (error) => {
+      const {code, message} = error as NodeJS.ErrnoException
+      return failure('not-supported', `${this.folder} cannot hold the files: ${code ?? message}`)
+    })
+  }
+}
+
+/** Makes sure that restic reads a fetched file, even if its size and modification time are those of the stored version. */
+function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
+  const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)
+  return looksUnchanged && entry.type === 'file'
+    ? {...entry, revision: ((stored.revision ?? 0) + 1) % REVISIONS}
+    : entry
+}
+
+/** Writes the contents of an entry to a new file, and returns their SHA-256. */
+async function saveFile(file: string, entry: TarEntry, take: Take): Promise<string> {
+  const hash = createHash('sha256')
+  const descriptor = fs.openSync(file, 'wx', 0o600)
+  try {
+    let position = 0
+    for (const [offset, length] of extentsOf(entry)) {
+      hashZeros(hash, offset - position)
+      position = offset
+      for await (const chunk of take(length)) {
+        hash.update(chunk)
+        for (let done = 0; done < chunk.length;)
+          done += fs.writeSync(descriptor, chunk, done, chunk.length - done, position + done)
+        position += chunk.length
+      }
+    }
+
+    hashZeros(hash, entry.size - position)
+    if (entry.extents !== undefined) fs.ftruncateSync(descriptor, entry.size)
+    return hash.digest('hex')
+  } finally {
+    fs.closeSync(descriptor)
+  }
+}
+
+function hashZeros(hash: Hash, length: number): void {
+  for (let left = length; left > 0; left -= ZEROS.length) hash.update(ZEROS.subarray(0, left))
+}
+
+/** Writes lines to a new file in large pieces. */
+class LineWriter {
+  readonly #hash = createHash('sha256')
+  #pending = ''
+
+  constructor(readonly file: string) {}
+
+  write(line: ByteString): void {
+    this.#pending += `${line}\n`
+    if (this.#pending.length > 2 ** 16) this.#flush()
+  }
+
+  /** Returns the SHA-256 of the file. */
+  end(): string {
+    this.#flush()
+    return this.#hash.digest('hex')
+  }
+
+  #flush(): void {
+    const bytes = Buffer.from(this.#pending, 'latin1')
+    fs.appendFileSync(this.file, bytes, {mode: 0o600})
+    this.#hash.update(bytes)
+    this.#pending = ''
+  }
+}

@@ -1,0 +1,166 @@
+import {createHash} from 'node:crypto'
+import {Readable} from 'node:stream'
+import {pipeline} from 'node:stream/promises'
+import {createGunzip, createGzip} from 'node:zlib'
+import {ResultAsync, safeTry} from 'neverthrow'
+import {collector, type FileQuery} from '../../../catalog/destination.js'
+import {sinkFailure, type Async, type Sink, type Stream} from '../../../catalog/payload.js'
+import type {FileEntry} from '../../../catalog/records.js'
+import {isWithin} from '../../../programs/compose-project.js'
+import {drain, type Chunks} from '../../../programs/streams.js'
+import {
+  ARCHIVE_END,
+  ByteReader,
+  encodeHeader,
+  extentsOf,
+  padding,
+  readEntries,
+  type Take,
+} from '../../../programs/tar-entries.js'
+import {toText} from '../../../programs/tar-format.js'
+import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
+
+/** Reads one snapshot. */
+export interface SnapshotReader {
+  /** Passes the contents of a file to `sink`, or a tar archive with the contents of a directory. */
+  dump(path: string, sink: Sink): Async<void>
+  /** Records that the snapshot does not match its index, and fails with `check-failed`. */
+  damaged(reason: string): Async<never>
+}
+
+/** Returns a snapshot as the tar archive that its source would have written: the index has the metadata, restic the contents. */
+export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
+  return {
+    format: 'tar',
+    read: (sink) => readArchive(reader, root, sink).map(() => []),
+    subtree: (path) => indexedStream(reader, path),
+  }
+}
+
+/** Lists the files of a snapshot, with their checksums, from its index. */
+export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<readonly FileEntry[]> {
+  const {add, files} = collector(query)
+  const sink: Sink = async (index) => {
+    for await (const file of listIndex(index)) add(file)
+  }
+
+  return reader.dump(INDEX_FILE, sink).map(() => files)
+}
+
+function readArchive(reader: SnapshotReader, root: string, sink: Sink): Async<void> {
+  return safeTry(async function* () {
+    // Compressed, the entries of 400,000 files need about 30 MB.
+    const packed: Buffer[] = []
+    let needed = 'nothing' as 'directory' | 'file' | 'nothing'
+    // A name that is not UTF-8 cannot be an argument, so its directory is read instead.
+    const target = root.replace(/\/[^/]*\uFFFD.*/s, '') || '/'
+    async function* select(index: Chunks): AsyncGenerator<string> {
+      let lines = ''
+      for await (const entry of readIndex(index)) {
+        const path = toText(entry.path)
+        const isParent = entry.type === 'directory' && isWithin(root, path)
+        if (!isParent && !isWithin(path, root)) continue
+        if (entry.size > 0) needed = path === target ? 'file' : 'directory'
+        lines += `${JSON.stringify(entry)}\n`
+        if (lines.length < 2 ** 16) continue
+        yield lines
+        lines = ''
+      }
+
+      yield lines
+    }
+
+    yield* reader.dump(INDEX_FILE, (index) =>
+      pipeline(select(index), toBuffers, createGzip({level: 1}), async (chunks: AsyncIterable<Buffer>) => {
+        for await (const chunk of chunks) packed.push(Buffer.from(chunk))
+      }),
+    )
+
+    let defect: string | undefined
+    async function* archive(data: Chunks): Chunks {
+      try {
+        const entries = readIndex(Readable.from(packed).pipe(createGunzip()))
+        yield* assemble(entries, needed === 'directory' ? directoryContents(data) : fileContents(data))
+      } catch (error) {
+        defect = (error as Error).message
+        throw error
+      }
+    }
+
+    const read =
+      needed === 'nothing'
+        ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
+        : await reader.dump(target, (data) => sink(archive(data)))
+    // If restic failed, its message explains why the data ended.
+    const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
+    if (isDamaged) return reader.damaged(defect!)
+    return read
+  })
+}
+
+async function* toBuffers(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {
+  for await (const text of texts) yield Buffer.from(text, 'latin1')
+}
+
+/** The output of `restic dump`. */
+interface Contents {
+  /** Skips to the data of a file. */
+  find(entry: IndexEntry): Promise<Take>
+  end(): Promise<void>
+}
+
+function directoryContents(data: Chunks): Contents {
+  const files = readEntries(data)
+  return {
+    async find({path, size}) {
+      for (let next = await files.next(); next.done !== true; next = await files.next()) {
+        const {entry, take} = next.value
+        if (entry.path === path && entry.size === size) return take
+      }
+
+      throw new Error(`${toText(path)} is missing`)
+    },
+    end: () => drain(files),
+  }
+}
+
+function fileContents(data: Chunks): Contents {
+  const reader = new ByteReader(data)
+  return {find: () => Promise.resolve((length) => reader.take(length)), end: () => drain(data)}
+}
+
+async function* assemble(entries: AsyncIterable<IndexEntry>, contents: Contents): Chunks {
+  const linked = hardLinker()
+  for await (const stored of entries) {
+    const entry = linked(stored)
+    yield encodeHeader(entry)
+    if (entry.size > 0) yield* fileData(entry, await contents.find(entry))
+  }
+
+  await contents.end()
+  yield ARCHIVE_END
+}
+
+/** Leaves out the holes again, and compares the contents with the checksum that was taken when they were fetched. */
+async function* fileData(entry: IndexEntry, take: Take): Chunks {
+  const hash = createHash('sha256')
+  async function* hashed(length: number): Chunks {
+    for await (const chunk of take(length)) {
+      hash.update(chunk)
+      yield chunk
+    }
+  }
+
+  let position = 0
+  let storedBytes = 0
+  for (const [offset, length] of extentsOf(entry)) {
+    if (offset > position) await drain(hashed(offset - position))
+    yield* hashed(length)
+    position = offset + length
+    storedBytes += length
+  }
+
+  if (entry.size > position) await drain(hashed(entry.size - position))
+  if (hash.digest('hex') !== entry.sha256) throw new Error(`${toText(entry.path)} does not match its checksum`)
+  yield padding(storedBytes)
+}

@@ -1,0 +1,167 @@
+import fs from 'node:fs'
+import {toBytes, type ByteString} from '../../../programs/tar-format.js'
+import {INDEX_FILE, type IndexEntry} from './index-file.js'
+
+/** 1/64 s is exact both as a binary fraction and in microseconds, so every runtime sets the same time. */
+export const REVISIONS = 64
+/** Every filesystem can store times up to this one. */
+const MAX_SECONDS = 2 ** 31 - 2
+/** Some filesystems report a few blocks for a file without data. */
+const MAX_HOLLOW_BLOCKS = 16
+
+/** Returns the modification time of a file in the mirror, in seconds. restic reads a file only if this or its size has changed. */
+export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
+  return Math.min(Math.max(Math.floor(Number(mtime)), 0), MAX_SECONDS) + revision / REVISIONS
+}
+
+interface OpenDirectory {
+  /** With a trailing slash. */
+  readonly prefix: ByteString
+  /** The names in the directory that no entry has claimed yet. */
+  readonly unclaimed: Set<ByteString>
+  /** Absent for a directory above the backed-up paths. */
+  readonly entry?: IndexEntry | undefined
+}
+
+/**
+ * Makes a folder match an index, whatever it contained before. Whatever already matches is left untouched, because restic would
+ * store a new ctime. Files get no contents unless they are provided: they are sparse placeholders with the right size and time.
+ *
+ * The entries come from another host. Each name is claimed once, new names are created exclusively, and only real directories
+ * are entered, so nothing is written through a symbolic link. Devices, FIFOs and setuid bits exist only in the index. All methods
+ * throw the errors of the filesystem.
+ */
+export class MirrorTree {
+  readonly #root: ByteString
+  readonly #isRoot: boolean
+  readonly #open: OpenDirectory[] = []
+
+  constructor(folder: string) {
+    this.#root = toBytes(folder)
+    this.#isRoot = fs.statSync(folder).uid === 0
+    this.#enter('/').unclaimed.delete(INDEX_FILE.slice(1))
+  }
+
+  /**
+   * Adds the next entry, in the order of `sortKey`.
+   * @param contents a file to move into place
+   */
+  add(entry: IndexEntry, contents?: string): void {
+    const {path, type} = entry
+    if (path === '/') return
+    while (!path.startsWith(this.#open.at(-1)!.prefix)) this.#leave()
+    const {prefix} = this.#open.at(-1)!
+    for (let end = path.indexOf('/', prefix.length); end >= 0; end = path.indexOf('/', end + 1))
+      this.#addDirectory(path.slice(0, end))
+
+    if (type === 'directory') this.#addDirectory(path, entry)
+    else if (type === 'symlink') this.#addSymlink(entry)
+    else if (type === 'file') this.#addFile(entry, contents)
+  }
+
+  /** Removes everything that was not added. */
+  finish(): void {
+    while (this.#open.length > 0) this.#leave()
+  }
+
+  /** Returns the ctime of a file, in ms since 1970, or undefined if it is gone. */
+  changeTime(path: ByteString): number | undefined {
+    return fs.lstatSync(this.#locate(path), {throwIfNoEntry: false})?.ctimeMs
+  }
+
+  /** Turns a file that was added into a placeholder. */
+  hollow(entry: IndexEntry): void {
+    const file = this.#locate(entry.path)
+    fs.chmodSync(file, 0o600)
+    this.#createPlaceholder(file, entry, 'w')
+  }
+
+  #addDirectory(path: ByteString, entry?: IndexEntry): void {
+    if (this.#claim(path, (stats) => stats.isDirectory()) === undefined) fs.mkdirSync(this.#locate(path), 0o755)
+    this.#enter(`${path}/`, entry)
+  }
+
+  #addSymlink(entry: IndexEntry): void {
+    const file = this.#locate(entry.path)
+    const target = Buffer.from(entry.link ?? '', 'latin1')
+    const found = this.#claim(
+      entry.path,
+      (stats) => stats.isSymbolicLink() && target.equals(fs.readlinkSync(file, 'buffer')),
+    )
+    if (found === undefined) fs.symlinkSync(target, file)
+    this.#setMetadata(file, entry, found)
+  }
+
+  #addFile(entry: IndexEntry, contents: string | undefined): void {
+    const file = this.#locate(entry.path)
+    const isPlaceholder = (stats: fs.Stats): boolean =>
+      stats.isFile() && stats.size === entry.size && stats.blocks <= MAX_HOLLOW_BLOCKS
+    const found = this.#claim(entry.path, (stats) => contents === undefined && isPlaceholder(stats))
+    if (found !== undefined) return this.#setMetadata(file, entry, found)
+    if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')
+    // `rename` would replace a name that differs only in case, on filesystems that ignore it.
+    if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined) throw new Error('two files have the same name')
+    fs.renameSync(contents, file)
+    this.#setMetadata(file, entry)
+  }
+
+  #createPlaceholder(file: Buffer, entry: IndexEntry, flags: 'w' | 'wx'): void {
+    const descriptor = fs.openSync(file, flags, 0o600)
+    try {
+      fs.ftruncateSync(descriptor, entry.size)
+    } finally {
+      fs.closeSync(descriptor)
+    }
+
+    this.#setMetadata(file, entry)
+  }
+
+  /** Returns the status of an existing file that can stay. Any other file of this name is removed. */
+  #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
+    const {prefix, unclaimed} = this.#open.at(-1)!
+    const name = path.slice(prefix.length)
+    if (['', '.', '..'].includes(name) || path === INDEX_FILE) throw new Error('a file has a reserved name')
+    if (!unclaimed.delete(name)) return undefined
+    const file = this.#locate(path)
+    const stats = fs.lstatSync(file)
+    if (canStay(stats)) return stats
+    fs.rmSync(file, {recursive: true})
+    return undefined
+  }
+
+  #enter(prefix: ByteString, entry?: IndexEntry): OpenDirectory {
+    const directory = {prefix, entry, unclaimed: new Set(fs.readdirSync(this.#locate(prefix), 'latin1'))}
+    this.#open.push(directory)
+    return directory
+  }
+
+  #leave(): void {
+    const {entry, prefix, unclaimed} = this.#open.pop()!
+    for (const name of unclaimed) fs.rmSync(this.#locate(prefix + name), {recursive: true})
+    if (entry !== undefined) this.#setMetadata(this.#locate(entry.path), entry)
+  }
+
+  #locate(path: ByteString): Buffer {
+    return Buffer.from(this.#root + path, 'latin1')
+  }
+
+  /** Sets what a restore with plain restic should get. The owner keeps the permissions that restic and the next run need. */
+  #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
+    const {gid, type, uid} = entry
+    if ((stats.uid !== uid || stats.gid !== gid) && this.#isRoot) {
+      try {
+        fs.lchownSync(file, uid, gid)
+      } catch {
+        // An unprivileged container has a limited range of IDs. The index has the real owner.
+      }
+    }
+
+    const mode = (entry.mode & 0o1777) | (type === 'directory' ? 0o700 : 0o400)
+    if (type !== 'symlink' && (stats.mode & 0o1777) !== mode) fs.chmodSync(file, mode)
+    const time = mirrorTime(entry)
+    if (stats.mtimeMs === time * 1000) return
+    fs.lutimesSync(file, time, time)
+    if (type === 'file' && fs.lstatSync(file).mtimeMs !== time * 1000)
+      throw new Error('its filesystem does not store exact times')
+  }
+}

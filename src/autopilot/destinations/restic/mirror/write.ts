@@ -1,0 +1,207 @@
+import {createHash} from 'node:crypto'
+import path from 'node:path'
+import {err, errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {failure} from '../../../../domain/failure.js'
+import {formatSize} from '../../../../domain/text/size.js'
+import {withCleanup, type Async, type FileSet, type Stream} from '../../../catalog/payload.js'
+import type {FileEntry} from '../../../catalog/records.js'
+import {startMeter, type Meter} from '../../../programs/progress.js'
+import type {Chunks} from '../../../programs/streams.js'
+import {tryFiles} from '../../../sources/unpack.js'
+import {CHECKPOINT, contentsOf, INDEXED, isCheckpointOf, type SnapshotRecord} from '../snapshots.js'
+import {backUp, INCOMPLETE, loadSnapshot, WALKING, writeStream, type Draft, type Writing} from '../write.js'
+import {sortedListing, unpack, type PackedFile} from './changes.js'
+import {INDEX_FILE, listIndex} from './index-file.js'
+import {Mirror, type Expected} from './mirror.js'
+
+/** Each batch ends with a snapshot, so these also limit the work that an interruption loses. */
+const MAX_BATCH_BYTES = 32 * 2 ** 30
+const MAX_BATCH_FILES = 50_000
+/** The space that a file needs besides its contents. */
+const OVERHEAD_BYTES = 4096
+/** See `transfer`. */
+const MANY_FILES = 1000
+
+const UNPROVEN = failure('check-failed', 'restic has read other contents than those that were fetched')
+
+interface Transfer {
+  readonly writing: Writing
+  readonly source: FileSet
+  readonly mirror: Mirror
+}
+
+interface Stored {
+  readonly record: SnapshotRecord
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Stores the files of a source as single files, and reads only those that have changed since the parent. If the host or the
+ * cache folder does not allow that, this stores the tar stream instead, with a warning.
+ * @param mirrors the folder with the mirrors of all services
+ * @param parentId a snapshot with a valid signature
+ */
+export function writeMirror(
+  writing: Writing,
+  {fileSet, stream}: {readonly fileSet: FileSet; readonly stream: Stream},
+  mirrors: string,
+  parentId: string | undefined,
+): Async<Draft> {
+  const {label, repository, service} = writing
+  // Two config files may use the same name for different services.
+  const owner = createHash('sha256').update(String(label.configFile)).digest('hex').slice(0, 8)
+  const mirror = new Mirror(path.join(mirrors, `${encodeURIComponent(service)}-${owner}`))
+  const context = {writing, source: fileSet, mirror}
+
+  return safeTry(async function* () {
+    const snapshots = yield* repository.recentSnapshots()
+    const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
+    const previous = snapshots.find(({id}) => id === parentId)
+    return chooseParent(context, previous, checkpoints)
+      .andThen((parent) =>
+        transfer(context, parent).orElse((failed) =>
+          failed === UNPROVEN && parent !== undefined ? transfer(context, undefined) : err(failed),
+        ),
+      )
+      .andThen((stored) => draftOf(mirror, stored))
+      .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
+      .orElse((failed) => {
+        if (failed.kind !== 'not-supported') return err(failed)
+        const warning = `stored as one tar stream, so unchanged files were read again: ${failed.message}`
+        return ResultAsync.fromSafePromise(mirror.remove())
+          .andThen(() => writeStream(writing, stream))
+          .map((stored) => ({...stored, warnings: [...stored.warnings, warning]}))
+      })
+  })
+}
+
+/** Returns the snapshot to build on, and makes sure that the mirror has its index. */
+function chooseParent(
+  {mirror, writing: {repository, service}}: Transfer,
+  previous: SnapshotRecord | undefined,
+  checkpoints: readonly SnapshotRecord[],
+): Async<SnapshotRecord | undefined> {
+  return safeTry(async function* () {
+    const tree = yield* mirror.open()
+    // A checkpoint has no signature. Its tree ID proves that this machine wrote its contents.
+    const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
+    if (known !== undefined) return ok(known)
+    if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
+    const dumped = yield* repository.restic.pipe(['dump', previous.id, INDEX_FILE], (bytes) =>
+      mirror.replaceIndex(bytes),
+    )
+    if (dumped.failure?.kind === 'unreachable') return err(dumped.failure)
+    return ok(dumped.failure === undefined ? previous : undefined)
+  })
+}
+
+/** Fetches the changed files in batches that fit into the free space. The snapshot of each batch is the parent of the next one. */
+function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<Stored> {
+  const {mirror, source, writing} = context
+  let meter: Meter | undefined
+  const transferred = safeTry(async function* () {
+    const [listing, listWarnings] = yield* sortedListing(source)
+    const changed = yield* mirror.changedFiles(listing, first !== undefined)
+    // Hollowing changes the ctime of a file, so restic stores its directory once more. After many changes, an empty batch does
+    // that now. Otherwise the next backup would, and every copy would have to upload it.
+    const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
+    const warnings = new Set(listWarnings)
+    let totalBytes = 0
+    for (const file of changed.from()) totalBytes += unpack(file).sizeBytes
+    meter = startMeter({totalBytes, isBatched: true})
+    const counted = withMeter(source, meter)
+    let done = 0
+    for (let parent = first; ;) {
+      // The repository may be on the same disk.
+      const maxBytes = (yield* mirror.freeBytes()) / 2
+      const batch = yield* nextBatch(changed.from(done), maxBytes, mirror)
+      done += batch.length
+      const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)
+      const stored = safeTry(async function* () {
+        const [fetched, readWarnings] = yield* mirror.fetch(counted, batch, maxBytes)
+        // restic reports the progress of the last batch itself.
+        if (done === changed.length) meter?.end()
+        for (const warning of readWarnings) warnings.add(warning)
+        const expected = yield* mirror.update(listing, fetched, readWarnings)
+        return snapshotMirror(context, {parent, expected, isLast})
+      })
+      const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
+      yield* mirror.recordSnapshot(record.tree)
+      if (isLast) return ok({record, warnings: [...warnings]})
+      // A checkpoint stays until the service has a new backup.
+      writing.uncommitted.delete(record.id)
+      parent = record
+    }
+  })
+  return withCleanup(transferred, async () => meter?.end())
+}
+
+/** Counts the contents of all files that are read, across batches. */
+function withMeter(source: FileSet, meter: Meter): FileSet {
+  let bytes = 0
+  async function* count(chunks: Chunks): Chunks {
+    for await (const chunk of chunks) {
+      bytes += chunk.length
+      meter.set(bytes)
+      yield chunk
+    }
+  }
+
+  return {
+    list: (onFile) => source.list(onFile),
+    read: (paths, onFile) => source.read(paths, (entry, take) => onFile(entry, (length) => count(take(length)))),
+  }
+}
+
+function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirror): Async<readonly PackedFile[]> {
+  // Files may grow between the listing and the read.
+  const targetBytes = Math.min(maxBytes * 0.75, MAX_BATCH_BYTES)
+  const batch: PackedFile[] = []
+  let bytes = 0
+  for (const file of pending) {
+    const {sizeBytes} = unpack(file)
+    if (sizeBytes > maxBytes) {
+      const message = `a file of ${formatSize(sizeBytes)} needs twice as much free space in ${mirror.folder}`
+      return errAsync(failure('not-supported', message))
+    }
+
+    bytes += sizeBytes + OVERHEAD_BYTES
+    if (batch.length === 0 || (bytes <= targetBytes && batch.length < MAX_BATCH_FILES)) batch.push(file)
+  }
+
+  return okAsync(batch)
+}
+
+interface Batch {
+  readonly parent: SnapshotRecord | undefined
+  readonly expected: Expected
+  readonly isLast: boolean
+}
+
+/** Backs up the mirror. Fails with `UNPROVEN` if restic may have stored wrong contents, such as the zeros of a placeholder. */
+function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
+  return safeTry(async function* () {
+    const comparison =
+      parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
+    const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
+    const outcome = yield* backUp(writing, args, {...WALKING, cwd: mirror.root})
+    // restic reads a file again if the parent has lost its data, and then reports an incomplete backup.
+    if (outcome.code === INCOMPLETE && parent !== undefined) return err(UNPROVEN)
+    if (outcome.failure !== undefined) return err(outcome.failure)
+    const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
+
+    const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
+    // restic counts a file as new or changed only if it has read it. Any file beyond the fetched ones was a placeholder.
+    const hasReadFetched = total === expected.files && added + changed === expected.filled
+    return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(UNPROVEN)
+  })
+}
+
+function draftOf(mirror: Mirror, {record, warnings}: Stored): Async<Draft> {
+  const listEntries = (): AsyncIterable<FileEntry> => listIndex(mirror.readIndex())
+  return tryFiles(`read the index in ${mirror.folder}`, async () => {
+    let sizeBytes = 0
+    for await (const entry of listEntries()) sizeBytes += entry.sizeBytes ?? 0
+    return {record, contents: {format: INDEXED}, sizeBytes, warnings, listEntries}
+  })
+}

@@ -1,0 +1,91 @@
+import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_process'
+import * as z from 'zod/mini'
+import {parseSize} from '../../../../domain/text/size.js'
+import {currentTransfer, startMeter, type Meter, type Pass} from '../../../programs/progress.js'
+import {usageOf} from '../../../programs/stall.js'
+import {parseJson} from '../messages.js'
+
+const INTERVAL_MS = 1000
+
+/** The commands that print status lines. */
+const PASSES: ReadonlyMap<string | undefined, Pass> = new Map([
+  ['backup', {}],
+  ['check', {action: 'verifying', isEstimate: true}],
+  ['copy', {isEstimate: true}],
+  ['forget', {action: 'pruning', isEstimate: true}],
+  ['prune', {action: 'pruning', isEstimate: true}],
+  ['restore', {}],
+])
+
+const statusSchema = z.object({bytes_done: z.optional(z.number()), total_bytes: z.optional(z.number())})
+const JSON_STATUS = '{"message_type":"status"'
+/** Status lines in text form start with the elapsed time. */
+const TEXT_STATUS = /^\[[\d:]+\] /
+const PACKS = / (\d+) \/ (\d+) packs(?: copied| repacked)?$/
+const RESTORED = / ([\d.]+ \w+), total \d+ \S+ ([\d.]+ \w+)/
+
+/**
+ * Returns the variable that makes a command print one status line per second. By default, restic prints none to a pipe, or 60 with
+ * `--json`. Other commands must not get it, because their output is data.
+ */
+export function statusVariables(command: string | undefined): Readonly<Record<string, string>> {
+  return PASSES.has(command) ? {RESTIC_PROGRESS_FPS: String(1000 / INTERVAL_MS)} : {}
+}
+
+/**
+ * Reports the progress of a restic process until it ends. Returns a function that takes each line of its output, and returns true
+ * for a status line. Returns undefined for a command that prints none.
+ * @param packBytes the usual size of a pack, because some commands count only packs
+ */
+export function followStatus(
+  command: string | undefined,
+  child: ChildProcess,
+  packBytes: number,
+): ((line: string) => boolean) | undefined {
+  const pass = PASSES.get(command)
+  if (pass === undefined) return undefined
+  const transfer = currentTransfer()
+  let meter: Meter | undefined
+  const report = (bytes: number, totalBytes?: number): void => {
+    meter ??= startMeter(pass, transfer)
+    meter.set(bytes, totalBytes)
+  }
+
+  // Before restic 0.16, a restore prints no status.
+  const reportWritten = (): void => {
+    const usage = usageOf(child)
+    if (usage !== undefined) report(Math.max(0, usage.writtenBytes))
+  }
+  const timer = command === 'restore' ? setInterval(reportWritten, INTERVAL_MS).unref() : undefined
+  for (const event of ['close', 'error']) {
+    child.once(event, () => {
+      clearInterval(timer)
+      meter?.end()
+    })
+  }
+
+  return (line) => {
+    if (!line.startsWith(JSON_STATUS) && !TEXT_STATUS.test(line)) return false
+    const sizes = sizesInStatus(line, packBytes)
+    if (sizes !== undefined) {
+      clearInterval(timer)
+      report(...sizes)
+    }
+
+    return true
+  }
+}
+
+/** Returns the processed and the total bytes in a status line; undefined if it counts something else, such as index files. */
+export function sizesInStatus(
+  line: string,
+  packBytes: number,
+): [bytes: number, totalBytes: number | undefined] | undefined {
+  const status = line.startsWith(JSON_STATUS) ? parseJson(line, statusSchema) : undefined
+  // The total of a stream is unknown.
+  if (status !== undefined) return [status.bytes_done ?? 0, status.total_bytes || undefined]
+  const packs = PACKS.exec(line)
+  if (packs !== null) return [Number(packs[1]) * packBytes, Number(packs[2]) * packBytes]
+  const [, restored, total = ''] = RESTORED.exec(line) ?? []
+  return restored === undefined ? undefined : [parseSize(restored).unwrapOr(0), parseSize(total).unwrapOr(undefined)]
+}

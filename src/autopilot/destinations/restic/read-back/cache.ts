@@ -1,0 +1,52 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {codeOf} from '../../shared-folder.js'
+import {isSelected, type Selection} from './slices.js'
+
+/**
+ * A restic cache for checking a remote repository. restic's normal cache also receives what restic uploads. This one has only what
+ * the server has returned, so new index, snapshot and directory files are downloaded once, and old ones only when they are due.
+ */
+export class CheckCache {
+  /** @param folder undefined if nothing may be cached */
+  constructor(private folder: string | undefined) {}
+
+  /** The option that makes restic use this cache. */
+  get option(): string {
+    return this.folder === undefined ? '--no-cache' : `--cache-dir=${path.join(this.folder, 'cache')}`
+  }
+
+  /** The options for `restic check`, which otherwise starts with an empty cache. */
+  get checkOptions(): string[] {
+    return this.folder === undefined ? [this.option] : [this.option, '--with-cache']
+  }
+
+  /** Makes restic download the selected files again. If they cannot be removed, the cache is no longer used. */
+  evict(selection: Selection): void {
+    if (this.folder === undefined || selection === 'none') return
+    const cache = path.join(this.folder, 'cache')
+    try {
+      for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {
+        const [, kind, id] = /\/(data|index|snapshots)\/[\da-f]{2}\/([\da-f]{64})$/.exec(file) ?? []
+        // One damaged index blocks every restore on another machine, so indexes and snapshots are read with every slice.
+        if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
+          fs.rmSync(path.join(cache, file), {force: true})
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT' || fs.existsSync(cache)) this.folder = undefined
+    }
+  }
+
+  /** Returns an empty folder for the copies that `restic repair packs` makes. Returns undefined if it cannot be created. */
+  emptyRepairFolder(): string | undefined {
+    if (this.folder === undefined) return undefined
+    const folder = path.join(this.folder, 'damaged')
+    try {
+      fs.rmSync(folder, {recursive: true, force: true})
+      fs.mkdirSync(folder, {recursive: true, mode: 0o700})
+      return folder
+    } catch {
+      return undefined
+    }
+  }
+}

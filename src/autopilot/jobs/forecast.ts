@@ -1,0 +1,226 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {defined} from '../../domain/defined.js'
+import {formatSize} from '../../domain/text/size.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import type {Autopilot} from '../autopilot.js'
+import {ALL_SERVICES, type FindingScope} from '../catalog/findings.js'
+import {needOf, placesOf, storageUse, type KeepOptions, type Present, type StorageNeed} from '../catalog/forecast.js'
+import {monthlyReadBack} from '../catalog/read-back.js'
+import type {FindingDraft, Receipt} from '../catalog/records.js'
+import {backupInterval} from '../catalog/schedule.js'
+import {assess} from '../catalog/verdict.js'
+import type {AutopilotSettings, DestinationSettings, ServiceSettings} from '../settings/settings.js'
+import {copyTargets, isInCluster, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
+import {doesAnswer, freeBytes} from '../state/backup-folder.js'
+import {reportFindings} from './findings.js'
+
+const MONTH_MS = 30 * DAY_MS
+
+/** What the backups of all services need at a folder or repository, once the retention policy keeps its maximum number of them. */
+export interface DestinationForecast {
+  readonly destination: string
+  /** Includes the newest backup, which is stored before an old one is deleted. Absent if no size is known. */
+  readonly neededBytes?: number
+  /** What a deduplicating destination would need instead. Only for archives. */
+  readonly deduplicatedBytes?: number
+  /** Services that are not counted, because their size is unknown until their first backup. */
+  readonly unknown?: readonly string[]
+  /** Only for a connected disk. The space of the existing backups counts as available. */
+  readonly space?: {readonly folder: string; readonly availableBytes: number; readonly missingBytes?: number}
+  /** What verification downloads in 30 days, now and with the maximum number of backups. Only for a remote repository. */
+  readonly download?: {readonly nowBytes?: number; readonly fullBytes?: number}
+}
+
+/** Returns the schedule and the retention policy of a destination, by default of the primary one. */
+export function keepOptions(
+  {settings, timing}: {readonly settings: AutopilotSettings; readonly timing: {now(): number}},
+  destination?: DestinationSettings,
+): KeepOptions & {readonly now: number} {
+  const now = timing.now()
+  const {backup, timeZone} = settings
+  const schedule = destination?.schedule ?? backup.schedule
+  const intervalMs = backupInterval({backup: {...backup, schedule}, timeZone}, now) * 1000 || DAY_MS
+  const retention = destination?.prune === false ? {} : (destination?.backup ?? backup).retention
+  return {intervalMs, now, retention, timeZone}
+}
+
+/** Returns the times of the replicas that the catalog knows at a target, oldest first. */
+export function timesAt(autopilot: Autopilot, target: Target): number[] {
+  return receiptsAt(autopilot, target).map(({time}) => time)
+}
+
+function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
+  const existing = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+  return existing.map(({receipt}) => receipt).sort((a, b) => a.time - b.time)
+}
+
+/** Derives the need of a service from the catalog. Returns undefined if it has no backup, and `present` is not given. */
+export function recordedNeed(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  present?: Present,
+): StorageNeed | undefined {
+  const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
+    receiptsAt(autopilot, target),
+  )
+  // An archive does not tell how much has changed, but its copy in a repository does, except for the first one.
+  const added = new Map(
+    copies
+      .flatMap((receipts) => receipts.slice(1))
+      .flatMap(({addedBytes, run}) => (addedBytes === undefined ? [] : [[run, addedBytes] as const])),
+  )
+  const history = backups.map((receipt) => ({...defined({addedBytes: added.get(receipt.run)}), ...receipt}))
+  return needOf(history, present, keepOptions(autopilot))
+}
+
+/**
+ * Forecasts the space and the downloads of each folder and repository. This reads only the catalog and the free space of disks.
+ * @param measured needs by service, which take precedence over the catalog
+ */
+export async function forecastDestinations(
+  autopilot: Autopilot,
+  measured: ReadonlyMap<string, StorageNeed> = new Map(),
+): Promise<DestinationForecast[]> {
+  const {settings} = autopilot
+  const services = settings.services.filter(({backup}) => backup)
+  const ofFiles = services.filter((service) => !isInCluster(service)).map((service) => primaryTarget(settings, service))
+  const groups = [ofFiles, ...settings.copies.map((copy) => copyTargets({copies: [copy]}, services))]
+  const forecasts = groups.map((targets) => forecastDestination(autopilot, targets, measured))
+  return (await Promise.all(forecasts)).flatMap((forecast) => forecast ?? [])
+}
+
+async function forecastDestination(
+  autopilot: Autopilot,
+  targets: readonly Target[],
+  measured: ReadonlyMap<string, StorageNeed>,
+): Promise<DestinationForecast | undefined> {
+  const [first] = targets
+  if (first === undefined) return undefined
+  const {backup, isPrimary, name} = first.destination
+  if ((backup.root ?? backup.repository) === undefined) return undefined
+  const driver = await autopilot.drivers.destination(first).unwrapOr(undefined)
+  const {folder, isPooled: deduplicates} = driver ?? {}
+  if (folder === undefined && deduplicates === undefined) return undefined
+
+  const options = keepOptions(autopilot, first.destination)
+  const unknown: string[] = []
+  const sum = {used: 0, now: 0, archives: 0, chunks: 0, added: 0}
+  for (const target of targets) {
+    const need = measured.get(target.service.name) ?? recordedNeed(autopilot, target.service)
+    if (need === undefined) {
+      unknown.push(target.service.name)
+      continue
+    }
+
+    const times = timesAt(autopilot, target)
+    const intervals = options.intervalMs / keepOptions(autopilot).intervalMs
+    const {archives, chunks} = storageUse(rescheduled(need, intervals, times, options), times, options)
+    const {nowBytes} = deduplicates ? chunks : archives
+    const added = need.replaced(intervals) + Math.max(0, need.chunkGrowth) * intervals
+    sum.now += nowBytes
+    sum.used += times.length === 0 ? 0 : nowBytes
+    sum.archives += Math.round(archives.fullBytes + need.archiveBytes)
+    sum.chunks += Math.round(chunks.fullBytes + added)
+    sum.added += added
+  }
+
+  const isKnown = unknown.length < targets.length
+  const neededBytes = deduplicates ? sum.chunks : sum.archives
+  const forecast = {
+    destination: name,
+    ...(isKnown && {neededBytes}),
+    ...(isKnown && !deduplicates && {deduplicatedBytes: sum.chunks}),
+    ...(unknown.length > 0 && {unknown}),
+  }
+  if (folder === undefined) {
+    const monthly = (stored: number) =>
+      monthlyReadBack(stored, (sum.added * MONTH_MS) / options.intervalMs, backup.readBack)
+    return {...forecast, download: isKnown ? {nowBytes: monthly(sum.now), fullBytes: monthly(neededBytes)} : {}}
+  }
+
+  // Without its disk, the folder of a copy is on another filesystem.
+  const scans = targets.flatMap((target) => autopilot.catalog.scan(target) ?? [])
+  const isConnected = scans.every(({failure}) => failure === undefined) && (isPrimary || scans.length > 0)
+  const free = isConnected ? await freeSpace(folder) : undefined
+  if (free === undefined) return forecast
+  const availableBytes = free + sum.used
+  const missingBytes = neededBytes - availableBytes
+  return {...forecast, space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}}
+}
+
+/** Converts a need to the positions of a destination, which may have another schedule and a shorter history than the backups. */
+function rescheduled(
+  need: StorageNeed,
+  intervals: number,
+  times: readonly number[],
+  {intervalMs}: KeepOptions,
+): StorageNeed {
+  return {
+    ...need,
+    place: placesOf(times, intervalMs).at(-1) ?? 0,
+    archiveGrowth: need.archiveGrowth * intervals,
+    chunkGrowth: need.chunkGrowth * intervals,
+    replaced: (distance) => need.replaced(distance * intervals),
+  }
+}
+
+/** Returns the free bytes on the disk of a folder that may not exist yet; undefined if the disk does not respond. */
+export async function freeSpace(folder: string): Promise<number | undefined> {
+  if (!(await doesAnswer(folder))) return undefined
+  const parent = path.dirname(folder)
+  return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent)
+}
+
+/** Describes a folder in which the backups will not fit; undefined if they will, or if that is unknown. */
+export function lackOfSpace(forecast: DestinationForecast): FindingDraft | undefined {
+  const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
+  if (space?.missingBytes === undefined) return undefined
+  const noun = destination === PRIMARY ? 'backups' : 'copies'
+  const sizes = `the retention policy needs about ${formatSize(neededBytes)}, and ${formatSize(space.availableBytes)} are available`
+  const remedy = `Keep fewer ${noun} or use a larger disk`
+  return {
+    kind: 'low-space',
+    subject: '',
+    severity: 'notice',
+    message: `the ${noun} will not fit in ${space.folder}: ${sizes}`,
+    nextStep:
+      deduplicatedBytes <= space.availableBytes
+        ? `${remedy}, or set backend: restic, which needs about ${formatSize(deduplicatedBytes)}`
+        : `${remedy}. For details: homelab autopilot estimate`,
+  }
+}
+
+/** Returns a line with the monthly download of each remote repository. */
+export function downloadLines(forecasts: readonly DestinationForecast[]): string[] {
+  return forecasts.flatMap(({destination, download, unknown}) => {
+    if (download === undefined) return []
+    const {fullBytes, nowBytes} = download
+    if (nowBytes === undefined || fullBytes === undefined)
+      return `${destination}: to see how much verification will download per month: homelab autopilot estimate`
+    const without = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+    const sizes = `about ${formatSize(nowBytes)} per month, and ${formatSize(fullBytes)} with all retained backups`
+    return `${destination}: verification downloads ${sizes}${without}. To change that, set read_back`
+  })
+}
+
+/**
+ * Records whether the backups will fit. Only the first backup of a service opens a finding, so that a forecast near the limit does
+ * not alert again and again. Later runs resolve it. The monitor reports a disk that is actually filling up.
+ */
+export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
+  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')
+  if (autopilot.signal.aborted || (!hasFirstBackup && recorded.length === 0)) return []
+  const forecasts = await forecastDestinations(autopilot)
+  for (const forecast of forecasts) {
+    const destination = forecast.destination === PRIMARY ? undefined : forecast.destination
+    const isDue = hasFirstBackup || recorded.some((finding) => finding.destination === destination)
+    const isOffline = forecast.space === undefined && forecast.download === undefined
+    if (!isDue || isOffline) continue
+    const scope: FindingScope = {service: ALL_SERVICES, kinds: ['low-space'], ...defined({destination})}
+    const lack = lackOfSpace(forecast)
+    reportFindings(autopilot, scope, lack === undefined ? [] : [lack])
+  }
+
+  return forecasts
+}

@@ -1,0 +1,206 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Destination} from '../catalog/destination.js'
+import type {Async} from '../catalog/payload.js'
+import type {FindingDraft, Receipt, Replica} from '../catalog/records.js'
+import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
+import {assess} from '../catalog/verdict.js'
+import {Transfers} from '../runs/transfers.js'
+import {targetsOf, type Target} from '../settings/target.js'
+import {reportFindings, reviewTarget, scopeOf} from './findings.js'
+import {isManaged, ScanBatch, scanTarget} from './scan.js'
+import {scrubTarget} from './scrub.js'
+
+/** A target that has just received a replica. */
+export interface Updated {
+  readonly target: Target
+  /** Time of that replica, in ms since 1970. */
+  readonly time: number
+}
+
+/** What happened at a target after a replica was stored. */
+export interface Maintenance {
+  /** IDs of the replicas that retention has deleted. */
+  readonly deleted: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+const NOTHING: Maintenance = {deleted: [], warnings: []}
+
+/** Maintains a target right after its backup, which frees space for the next service. A pooled one waits for `maintainPools`. */
+export async function maintainUnlessPooled(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
+  if (await isPooled(autopilot, updated.target)) return NOTHING
+  return (await maintain(autopilot, [updated])).get(updated.target.name) ?? NOTHING
+}
+
+/**
+ * Maintains each pooled destination once, at the end of a run, and returns the results by the name of the target. A target that another run has
+ * locked in the meantime is left for the next backup.
+ */
+export async function maintainPools(
+  autopilot: Autopilot,
+  run: string,
+  updated: readonly Updated[],
+): Promise<Map<string, Maintenance>> {
+  const {signal, state} = autopilot
+  const pools = new Map<string, Updated[]>()
+  for (const entry of updated) {
+    const {name} = entry.target.destination
+    if (await isPooled(autopilot, entry.target)) pools.set(name, [...(pools.get(name) ?? []), entry])
+  }
+
+  const results = new Map<string, Maintenance>()
+  for (const members of pools.values()) {
+    if (signal.aborted) break
+    const locked = members.filter(({target}) => state.lock(run, target.name).isOk())
+    for (const [name, maintenance] of await maintain(autopilot, locked)) results.set(name, maintenance)
+    for (const {target} of locked) state.unlock(run, target.name)
+  }
+
+  return results
+}
+
+/**
+ * Frees space at a full destination: the data of failed uploads, and the expired replicas of every service there. Services that
+ * another step is working on are skipped. Returns the number of deleted replicas.
+ */
+export async function freeUp(autopilot: Autopilot, full: Target, destination: Destination): Promise<number> {
+  const {catalog, drivers, settings, state} = autopilot
+  if (!full.destination.prune) return 0
+  await destination.reclaim?.()
+
+  const due: Updated[] = []
+  for (const target of settings.services.flatMap((service) => (service.backup ? targetsOf(settings, service) : []))) {
+    if (
+      target.destination.name !== full.destination.name ||
+      target.destination.isPrimary !== full.destination.isPrimary
+    )
+      continue
+    if (target.name !== full.name && state.free(target.name).isErr()) continue
+    const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'intact')?.receipt.time
+    if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
+    const other = await drivers.destination(target).unwrapOr(undefined)
+    if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push({target, time})
+  }
+
+  let count = 0
+  for (const group of destination.isPooled && due.length > 0 ? [due] : due.map((entry) => [entry]))
+    for (const {deleted} of (await maintain(autopilot, group)).values()) count += deleted.length
+  return count
+}
+
+/**
+ * Returns the replicas that retention would delete now.
+ * @param until time of the newest replica, in ms since 1970
+ * @param planned replicas that are about to be stored, for a dry run
+ */
+export function expiredAt(
+  autopilot: Autopilot,
+  target: Target,
+  until: number,
+  planned: readonly Replica[] = [],
+): Receipt[] {
+  const {catalog, settings} = autopilot
+  const {destination, service} = target
+  if (!destination.prune) return []
+  const managed = catalog.replicas(target).filter(({receipt}) => isManaged(autopilot, receipt))
+  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
+  return expiredReplicas([...planned, ...managed], {...rules, holds: catalog.holds(service.name)}).map(
+    ({receipt}) => receipt,
+  )
+}
+
+/** Deletes the expired replicas of one target, or of several targets at one pooled destination. Returns their IDs by the name of the target. */
+function prune(autopilot: Autopilot, updated: readonly Updated[]): Async<Map<string, string[]>> {
+  const {catalog, drivers, state} = autopilot
+  return safeTry(async function* () {
+    // Holds that were recorded while the state database was unavailable could be missing.
+    if (state.isTemporary) return fail('refused', 'nothing can be recorded')
+    const expired = new Map<Target, Receipt[]>()
+    let destination: Destination | undefined
+    for (const {target, time} of updated) {
+      destination = yield* drivers.destination(target)
+      yield* protectHeld(autopilot, target, destination)
+      expired.set(target, expiredAt(autopilot, target, time))
+    }
+
+    const receipts = [...expired.values()].flat()
+    const label = {name: updated[0]?.target.name ?? '', action: 'pruning'}
+    if (destination !== undefined && receipts.length > 0)
+      yield* autopilot.part(Transfers).track(label, () => destination.delete(receipts))
+    const deleted = new Map<string, string[]>()
+    for (const [target, ofTarget] of expired) {
+      const ids = ofTarget.map(({id}) => id)
+      for (const id of ids) catalog.forget(target, id)
+      deleted.set(target.name, ids)
+    }
+
+    return ok(deleted)
+  })
+}
+
+function isPooled({drivers}: Autopilot, target: Target): Promise<boolean> {
+  return drivers
+    .destination(target)
+    .map((destination) => destination.isPooled === true)
+    .unwrapOr(false)
+}
+
+/**
+ * Scans, scrubs and prunes targets. Nothing is deleted at a target unless its scan and its reads succeed, so that a damaged replica
+ * never displaces an intact one.
+ */
+async function maintain(autopilot: Autopilot, updated: readonly Updated[]): Promise<Map<string, Maintenance>> {
+  const targets = updated.map(({target}) => target)
+  const batch = new ScanBatch(autopilot, targets)
+  const failures = new Map<Target, Result<never, Failure>>()
+  for (const target of targets) {
+    const checked = await scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
+      scrubTarget(autopilot, target, destination),
+    )
+    if (checked.isErr()) failures.set(target, err(checked.error))
+  }
+
+  const verified = updated.filter(({target}) => !failures.has(target))
+  const pruned = await prune(autopilot, verified)
+  // Pruning reads data, and may have found damage that only a new listing shows.
+  if (pruned.isErr()) for (const {target} of verified) await scanTarget(autopilot, target)
+  const results = targets.map((target) => {
+    const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
+    return [target.name, report(autopilot, target, result)] as const
+  })
+  return new Map(results)
+}
+
+/** A failed prune does not fail the backup; it opens a notice. */
+function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
+  if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
+  const noun = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
+  const warnings = pruned.isErr() ? [`old ${noun} were kept: ${pruned.error.message}`] : []
+  const drafts = warnings.map((message): FindingDraft => {
+    const nextStep =
+      'The destination fills up until old backups can be deleted again. Check its permissions and free space'
+    return {kind: 'prune-failed', subject: '', severity: 'notice', message, nextStep}
+  })
+  reportFindings(autopilot, scopeOf(target, ['prune-failed']), drafts)
+  reviewTarget(autopilot, target)
+  return {deleted: pruned.unwrapOr([]), warnings}
+}
+
+/** A Proxmox storage has its own retention, which respects only its own flag. */
+function protectHeld({catalog}: Autopilot, target: Target, destination: Destination): Async<void> {
+  const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+  const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))
+  return safeTry(async function* () {
+    if (destination.setProtected === undefined) return ok()
+    for (const replica of replicas) {
+      const isHeld = held.has(replica)
+      if (replica.protection === 'user' || isHeld === (replica.protection === 'hold')) continue
+      yield* destination.setProtected(replica.receipt, isHeld)
+      catalog.save(target, {...replica, protection: isHeld ? 'hold' : undefined})
+    }
+
+    return ok()
+  })
+}

@@ -1,0 +1,114 @@
+import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_process'
+import fs from 'node:fs'
+import type {Readable} from 'node:stream'
+
+/** Number of checks within a time limit. Checks are counted instead of time, because the machine may be suspended. */
+export const CHECKS_PER_LIMIT = 8
+/** Anything slower is not progress: the program only repeats a DNS lookup, or keeps a connection alive. */
+export const MIN_BYTES_PER_SECOND = 32
+const MIN_TICKS_PER_SECOND = 0.8
+/** restic prints this after a failed request, with the name of the file. It retries each request for up to 15 minutes. */
+const RETRY = /^(\w+\([^,)\n]+).* returned error, retrying after (.*)/gm
+/** A server's answer for a missing file. A retry cannot help. */
+export const GONE = /(?:does not|doesn't|not) exist|no such file|not found|NoSuchKey/i
+
+/** The resources that a process has used since its start. */
+export interface Usage {
+  /** Read or written, without the output that it printed. */
+  readonly bytes: number
+  readonly writtenBytes: number
+  /** CPU time, in hundredths of a second. */
+  readonly ticks: number
+}
+
+/**
+ * Stops a program that has stalled because a server does not answer: it keeps retrying one request, or it neither reads, writes
+ * nor computes. The second case is detected only on Linux.
+ */
+export class StallWatch {
+  isStalled = false
+  #checks = 0
+  /** The check at which the program last made progress. */
+  #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
+  readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
+
+  constructor(
+    private readonly child: ChildProcess,
+    private readonly stallMs: number,
+    private readonly onStall: () => void,
+  ) {
+    const timer = setInterval(() => this.#check(), stallMs / CHECKS_PER_LIMIT)
+    child.stderr.on('data', (text: string) => this.#recordRetries(text))
+    for (const event of ['close', 'error']) child.once(event, () => clearInterval(timer))
+  }
+
+  #stop(): void {
+    if (this.isStalled) return
+    this.isStalled = true
+    this.onStall()
+  }
+
+  #recordRetries(text: string): void {
+    const now = this.#checks
+    for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
+      const before = this.#failing.get(request)
+      // A pause means that the request has succeeded in between.
+      const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
+      this.#failing.set(request, {first, last: now})
+      if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
+    }
+  }
+
+  #check(): void {
+    this.#checks++
+    const {at, usage: before} = this.#progress
+    const usage = this.#isWaitingForUs() ? undefined : usageOf(this.child)
+    const seconds = this.stallMs / 1000
+    const isIdle =
+      before !== undefined &&
+      usage !== undefined &&
+      usage.bytes - before.bytes < MIN_BYTES_PER_SECOND * seconds &&
+      usage.ticks - before.ticks < MIN_TICKS_PER_SECOND * seconds
+    if (!isIdle) this.#progress = {at: this.#checks, usage}
+    else if (this.#checks - at >= CHECKS_PER_LIMIT) this.#stop()
+  }
+
+  /** True if the program waits for its input, or until its output is read. */
+  #isWaitingForUs(): boolean {
+    const {stdin, stdout} = this.child
+    return (!stdin.writableEnded && !stdin.writableNeedDrain) || stdout.readableLength > 0
+  }
+}
+
+/** Returns undefined if the process has ended, or the system has no /proc. */
+export function usageOf({pid, stderr, stdout}: ChildProcess): Usage | undefined {
+  try {
+    const io = fs.readFileSync(`/proc/${pid}/io`, 'utf8')
+    const counter = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(io)?.[1])
+    const [, afterName = ''] = fs.readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')
+    const [user, system] = afterName.split(' ').slice(11, 13).map(Number)
+    const writtenBytes = counter('wchar') - pipedBytes(stdout) - pipedBytes(stderr)
+    return {bytes: counter('rchar') + counter('read_bytes') + writtenBytes, writtenBytes, ticks: user! + system!}
+  } catch {
+    return undefined
+  }
+}
+
+interface Counted {
+  outputBytes?: number
+  readonly bytesWritten?: number
+}
+
+/** Counts the output of a child process for `pipedBytes`. Bun does not, so status lines would look like progress there. */
+export function countOutput(pipe: Counted & Readable): void {
+  // Unlike `on`, this does not start the flow of data.
+  pipe.prependListener('data', (chunk: Buffer | string) => {
+    pipe.outputBytes = (pipe.outputBytes ?? 0) + Buffer.byteLength(chunk)
+  })
+}
+
+/** Returns the bytes that have passed through a pipe of a child process; 0 for its input if the runtime does not count them. */
+export function pipedBytes(pipe: object): number {
+  const {bytesWritten = 0, outputBytes = 0} = pipe as Counted
+  return bytesWritten + outputBytes
+}

@@ -1,0 +1,55 @@
+import {isWithin} from './compose-project.js'
+import type {Chunks} from './streams.js'
+import {BLOCK, padded, TarSplitter, withRecords, type TarHeader} from './tar-format.js'
+import {absoluteName} from './tar.js'
+
+/** One file or directory in a backup, with everything below it. */
+export interface Subtree {
+  /** Absolute path in the backup. */
+  readonly path: string
+  /** Hard links in the subtree whose contents are stored under a name outside of it. One link per stored name is enough. */
+  readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]
+}
+
+/**
+ * Reduces a tar archive to a subtree and the directories above it. Headers are copied, so that all attributes survive. Reads the
+ * input to its end, because it may only be checked there.
+ * @throws if the archive is invalid or incomplete
+ */
+export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtree): Chunks {
+  const newNames = new Map(outsideLinks.map(({link, stored}) => [stored, link]))
+
+  /** Returns the header to write, or undefined to skip the entry. */
+  function select(bytes: Buffer, {link, name, sparseBytes, type}: TarHeader): Buffer | undefined {
+    const file = absoluteName(name)
+    const newName = newNames.get(file)
+    if (newName !== undefined)
+      return withRecords(bytes, {[sparseBytes === undefined ? 'path' : 'GNU.sparse.name']: `.${newName}`})
+    if (!isWithin(file, root)) return type === 'directory' && isWithin(root, file) ? bytes : undefined
+    const newTarget = type === 'link' ? newNames.get(absoluteName(link)) : undefined
+    if (newTarget === undefined) return bytes
+    return newTarget === file ? undefined : withRecords(bytes, {linkpath: `.${newTarget}`})
+  }
+
+  const splitter = new TarSplitter()
+  let missingBytes = 0
+  for await (const chunk of chunks) {
+    const kept: Buffer[] = []
+    for (const piece of splitter.split(chunk)) {
+      if (piece.kind === 'header') {
+        const header = select(piece.bytes, piece.header)
+        if (header === undefined) continue
+        kept.push(header)
+        missingBytes = padded(piece.header.storedBytes)
+      } else if (missingBytes > 0) {
+        kept.push(piece.bytes)
+        missingBytes -= piece.bytes.length
+      }
+    }
+
+    if (kept.length > 0) yield Buffer.concat(kept)
+  }
+
+  if (!splitter.isComplete) throw new Error(splitter.defect ?? 'the end of the archive is missing')
+  yield Buffer.alloc(2 * BLOCK)
+}

@@ -1,0 +1,129 @@
+import {randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ResultAsync, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import type {Installation} from '../autopilot.js'
+import {Transfer, type OpenPass} from '../programs/progress.js'
+import type {TransferLabel, TransferStatus} from '../settings/transfer.js'
+import {parseList} from '../state/database.js'
+import {isAlive} from '../state/holder.js'
+
+const SAMPLE_MS = 1000
+/** The rate is the average of this many samples. restic reports a copy in steps of 16 MiB, which may be minutes apart. */
+const RATE_SAMPLES = 300
+/** Other processes get every fifth sample, so short transfers write nothing. */
+const SAMPLES_PER_WRITE = 5
+/** A file that was not renewed for this long is obsolete. Without /proc, nothing else shows that its process was killed. */
+const OBSOLETE_MS = 120_000
+
+interface Sample {
+  /** ms since 1970 */
+  readonly at: number
+  readonly bytes: number
+}
+
+type Context = Pick<Installation, 'onProgress' | 'progressFolder' | 'state' | 'timing'>
+
+/**
+ * Reports the progress of transfers to the terminal and to other processes. It uses files instead of the state database, where each
+ * write would wait for the disk and for other processes.
+ */
+export class Transfers {
+  readonly #context: Context
+  readonly #id = randomUUID()
+  readonly #active = new Map<Transfer, TransferLabel>()
+  readonly #samples = new WeakMap<OpenPass, Sample[]>()
+  #timer: NodeJS.Timeout | undefined
+  #sampleCount = 0
+
+  constructor({installation}: {readonly installation: Context}) {
+    this.#context = installation
+  }
+
+  /** Runs `work`, and reports the meters that it starts. */
+  track<T, E>(label: TransferLabel, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
+    const transfer = new Transfer()
+    this.#active.set(transfer, label)
+    this.#timer ??= setInterval(() => this.sample(), SAMPLE_MS).unref()
+    return new ResultAsync(transfer.run(work).finally(() => this.#end(transfer)))
+  }
+
+  /** Measures and reports all transfers of this object. */
+  sample(): void {
+    const statuses = [...this.#active].map(([transfer, label]) => this.#statusOf(transfer, label))
+    this.#context.onProgress?.(statuses)
+    if (++this.#sampleCount % SAMPLES_PER_WRITE === 0) this.#share(statuses)
+  }
+
+  /** Returns the transfers of all processes that use this state folder. They are up to five seconds old. */
+  all(): TransferStatus[] {
+    return this.#files().flatMap((file) => {
+      try {
+        const isCurrent = Date.now() - fs.statSync(file).mtimeMs < OBSOLETE_MS
+        const [holder = ''] = path.basename(file).split('+')
+        if (isCurrent && isAlive(holder)) return parseList<TransferStatus>(fs.readFileSync(file, 'utf8'))
+        fs.rmSync(file)
+      } catch {
+        // The transfer has just ended.
+      }
+
+      return []
+    })
+  }
+
+  #files(): string[] {
+    const {progressFolder: folder} = this.#context
+    if (folder === undefined || !fs.existsSync(folder)) return []
+    const names = fs.readdirSync(folder).filter((name) => name.endsWith('.json'))
+    return names.map((name) => path.join(folder, name))
+  }
+
+  #end(transfer: Transfer): void {
+    this.#active.delete(transfer)
+    if (this.#active.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    if (this.#sampleCount > 0) this.#context.onProgress?.([])
+    if (this.#sampleCount >= SAMPLES_PER_WRITE) this.#share([])
+    this.#sampleCount = 0
+  }
+
+  #statusOf({passes: [pass]}: Transfer, {action, expectedBytes, name}: TransferLabel): TransferStatus {
+    if (pass === undefined) return {name, action}
+    const {bytes} = pass
+    const latest = {at: this.#context.timing.now(), bytes}
+    const samples = [...(this.#samples.get(pass) ?? []), latest].slice(-RATE_SAMPLES)
+    this.#samples.set(pass, pass.isBatched === true ? samples.slice(0, 1) : samples)
+    const [oldest = latest] = samples
+    const seconds = (latest.at - oldest.at) / 1000
+    const bytesPerSecond = seconds > 0 ? Math.max(0, Math.round((bytes - oldest.bytes) / seconds)) : undefined
+
+    const status = {name, action: pass.action ?? action, bytes, ...defined({bytesPerSecond})}
+    const totalBytes = pass.totalBytes ?? expectedBytes
+    // An estimate that was exceeded says nothing about the rest.
+    if (!totalBytes || bytes > totalBytes) return status
+    const isEstimate = pass.totalBytes === undefined || pass.isEstimate === true
+    const remainingSeconds = bytesPerSecond ? Math.ceil((totalBytes - bytes) / bytesPerSecond) : undefined
+    return {...status, totalBytes, isEstimate, ...defined({remainingSeconds})}
+  }
+
+  #share(statuses: readonly TransferStatus[]): void {
+    const {progressFolder: folder, state} = this.#context
+    if (folder === undefined) return
+    const file = path.join(folder, `${state.holder}+${this.#id}.json`)
+    try {
+      if (statuses.length === 0) {
+        fs.rmSync(file, {force: true})
+        // Reading also deletes the files of killed processes.
+        this.all()
+      } else {
+        fs.mkdirSync(folder, {recursive: true, mode: 0o700})
+        fs.writeFileSync(`${file}.part`, JSON.stringify(statuses))
+        fs.renameSync(`${file}.part`, file)
+      }
+    } catch {
+      // A full or read-only state folder must not stop a backup.
+    }
+  }
+}

@@ -1,0 +1,32 @@
+import {formatSize} from '../../domain/text/size.js'
+import {formatDuration} from '../../domain/time/duration.js'
+
+export interface TransferLabel {
+  /** The service, or `service@destination` for a copy. */
+  readonly name: string
+  /** e.g. `backing up` */
+  readonly action: string
+  /** The likely size, for drivers that do not know their total. */
+  readonly expectedBytes?: number | undefined
+}
+
+/** The progress of a transfer. It has no sizes while no data moves, such as during a hook. */
+export interface TransferStatus extends Pick<TransferLabel, 'action' | 'name'> {
+  readonly bytes?: number
+  readonly totalBytes?: number
+  /** True if the total, and so the remaining time, is an estimate. */
+  readonly isEstimate?: boolean
+  readonly bytesPerSecond?: number
+  readonly remainingSeconds?: number
+}
+
+/** Formats the figures of a transfer: `1.2 GiB of ~931 GiB, 11.5 MiB/s, 22h 59m left`. Empty while no data moves. */
+export function transferText(status: TransferStatus): string {
+  const {bytes, bytesPerSecond, isEstimate, remainingSeconds, totalBytes} = status
+  if (bytes === undefined) return ''
+  const total = totalBytes === undefined ? '' : ` of ${isEstimate === true ? '~' : ''}${formatSize(totalBytes)}`
+  const parts = [`${formatSize(bytes)}${total}`]
+  if (bytesPerSecond !== undefined) parts.push(`${formatSize(bytesPerSecond)}/s`)
+  if (remainingSeconds) parts.push(`${formatDuration(remainingSeconds)} left`)
+  return parts.join(', ')
+}

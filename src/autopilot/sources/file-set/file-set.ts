@@ -1,0 +1,134 @@
+import {pipeline} from 'node:stream/promises'
+import {createGunzip} from 'node:zlib'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Async, FileSet, ListedFile, Sink} from '../../catalog/payload.js'
+import {failureOfProgram, type Program, type Programs, type RemoteHost} from '../../programs/program.js'
+import {metered} from '../../programs/progress.js'
+import {drain, splitRecords, type Chunks} from '../../programs/streams.js'
+import {readEntries} from '../../programs/tar-entries.js'
+import {toBytes} from '../../programs/tar-format.js'
+import {absoluteName, ATTRIBUTES, exclusions, relative, TAR_ACCEPTED} from '../../programs/tar.js'
+import {LIST, READ, REQUIRE_TOOLS, UNSUPPORTED} from './scripts.js'
+
+const RECORD = /^(\d+) (\d+) ((\d+) (\d+) ([\da-f]+) \d+ \d+ [\d.-]+ ([\d.-]+)) (\..*)$/s
+const TYPE_MASK = 0o170_000
+const REGULAR = 0o100_000
+const DIRECTORY = 0o040_000
+const SOCKET = 0o140_000
+/** The coarsest timestamps, those of FAT, in seconds. */
+const TIME_STEP = 2
+
+export interface FileSetSelection {
+  readonly host?: RemoteHost | undefined
+  /** Folder to which all paths are relative. Default: `/`. */
+  readonly root?: string
+  readonly paths: readonly string[]
+  readonly exclude: readonly string[]
+  readonly excludedPaths?: readonly string[]
+  /** Files that were made for this backup, such as database dumps: where each one is, and its path in the backup. */
+  readonly extraFiles?: ReadonlyMap<string, string>
+}
+
+/** Returns why a host cannot offer a `FileSet`, or undefined if it can or is unreachable. */
+export async function missingTools(host: RemoteHost | undefined, programs: Programs): Promise<string | undefined> {
+  const checked = await runScript({command: 'sh', args: ['-c', REQUIRE_TOOLS], host}, programs, drain)
+  return checked.isErr() && checked.error.kind === 'not-supported' ? checked.error.message : undefined
+}
+
+/** Offers the files that `packingProgram` would pack, so that a destination can ask for the changed ones only. */
+export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
+  const {excludedPaths = [], extraFiles = new Map<string, string>(), host, paths, root = '/'} = selection
+  const storedPaths = new Map([...extraFiles].map(([source, stored]) => [toBytes(source), toBytes(stored)]))
+  const sourcePaths = new Map([...storedPaths].map(([source, stored]) => [stored, source]))
+
+  function list(onFile: (file: ListedFile) => void): Async<readonly string[]> {
+    const unfiltered = [...extraFiles.keys()].map((path) => relative(path))
+    const filtered = [...exclusions(selection, excludedPaths), '--', ...paths.map((path) => relative(path))]
+    const args = ['-c', LIST, root, ...unfiltered, ...(paths.length === 0 ? [] : filtered)]
+    const missing = new Set([...paths, ...extraFiles.keys()].map((path) => absoluteName(toBytes(path))))
+    const total = missing.size
+
+    async function parse(records: AsyncIterable<string>): Promise<void> {
+      let now: number | undefined
+      for await (const record of records) {
+        const file = now === undefined ? undefined : parseRecord(record, now)
+        now ??= Number(record)
+        if (file === undefined) continue
+        missing.delete(file.path)
+        const stored = storedPaths.get(file.path)
+        onFile(stored === undefined ? file : {path: stored, sizeBytes: file.sizeBytes})
+      }
+
+      // Patterns may exclude a whole path, but nothing applies to the extra files.
+      if (missing.size === total || [...storedPaths.keys()].some((path) => missing.has(path)))
+        throw new Error('the list of files is incomplete')
+    }
+
+    const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
+    return runScript({command: 'sh', args, host}, programs, sink)
+  }
+
+  const read: FileSet['read'] = (chosen, onFile) => {
+    const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
+    const names = ['--hard-dereference', '--no-recursion', '--null', '--no-unquote', '--files-from=-']
+    const input = Buffer.from(chosen.map((path) => `.${sourcePaths.get(path) ?? path}\0`).join(''), 'latin1')
+    const sink: Sink = async (bytes) => {
+      for await (const {entry, take} of readEntries(metered(bytes)))
+        await onFile({...entry, path: storedPaths.get(entry.path) ?? entry.path}, take)
+    }
+
+    return runScript({command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}, programs, sink, input)
+  }
+
+  return {list, read}
+}
+
+function parseRecord(record: string, now: number): ListedFile | undefined {
+  const [, links, device, state, inode, size, mode = '', ctime = '', name] = RECORD.exec(record) ?? []
+  if (name === undefined) throw new Error('the list of files is malformed')
+  const type = Number.parseInt(mode, 16) & TYPE_MASK
+  if (type === SOCKET) return undefined
+  // If a filesystem counts whole seconds, a file that has just changed can change again without a new ctime.
+  const isUncertain = ctime.endsWith('.000000000') && Math.abs(now - Number(ctime)) <= TIME_STEP
+  return {
+    path: absoluteName(name),
+    sizeBytes: type === REGULAR ? Number(size) : 0,
+    fingerprint: isUncertain ? `${state} ${Math.random()}` : state!,
+    ...(type !== DIRECTORY && links !== '1' && {inode: `${device}:${inode}`}),
+  }
+}
+
+/** Passes the output of a script to `sink`, and returns the warnings of tar. */
+function runScript(program: Program, programs: Programs, sink: Sink, input?: Buffer): Async<readonly string[]> {
+  async function run(): Promise<Result<readonly string[], Failure>> {
+    const script = programs.start(program)
+    const {stdin, stdout} = script.process
+    stdin.end(input)
+    // Node discards the unread output of a program that exits, unless there is a listener.
+    stdout.on('readable', () => {})
+    async function* output(): Chunks {
+      yield* stdout as Chunks
+    }
+
+    const consumed = await ResultAsync.fromThrowable(sink, (error) => (error as Error).message)(output())
+    const isCutOff = consumed.isErr() && !stdout.readableEnded
+    if (isCutOff) {
+      script.stop()
+      stdout.destroy()
+    }
+
+    const ended = await script.ended
+    if (ended.code === UNSUPPORTED)
+      return fail(
+        'not-supported',
+        `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
+      )
+    const failed = isCutOff ? undefined : failureOfProgram({...program, command: 'tar'}, ended, TAR_ACCEPTED)
+    if (failed !== undefined) return err(failed)
+    if (consumed.isErr()) return fail('not-supported', consumed.error)
+    return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])
+  }
+
+  return new ResultAsync(run())
+}

@@ -1,0 +1,40 @@
+/** Exit code of the scripts if the host cannot list its files. */
+export const UNSUPPORTED = 64
+
+const GONE = 'No such file or directory|Not a directory'
+
+export const REQUIRE_TOOLS = String.raw`export LC_ALL=C
+[ "$(echo / | xargs -d '\n' stat --printf %.9Z 2>/dev/null | tr -d 0-9)" = . ] && command -v gzip >/dev/null ||
+  { echo 'GNU stat, GNU xargs or gzip is missing' >&2; exit ${UNSUPPORTED}; }`
+
+/**
+ * Prints the time, and then one record per file. tar selects the files, so that patterns mean the same as in an archive. It
+ * reads no contents when it writes to /dev/null. sed and printf turn its escaped names back into bytes. A file that cannot be
+ * found any more is left out with a warning (exit code 1).
+ * $0: folder to which the paths are relative, other arguments: selection for tar
+ */
+export const LIST = String.raw`${REQUIRE_TOOLS}
+cd "$0" || exit 2
+exec 3>&1
+errors=$({ { printf '%s\0' "$(date +%s)"
+  { tar --create --file=/dev/null --verbose --quoting-style=escape --warning=no-file-ignored --warning=no-file-changed "$@" ||
+    [ $? = 1 ] || echo tar failed >&2; } |
+  { sed 's/\\\\/\\134/g; s/\\\([0-3]\)/\\0\1/g' || echo sed failed >&2; } |
+  { xargs -r -d '\n' printf '%b\0' || echo printf failed >&2; } |
+  { xargs -r -0 stat --printf '%h %d %i %s %f %u %g %.9Y %.9Z %n\0' || [ $? = 123 ] || echo stat failed >&2; }
+} | gzip >&3; } 2>&1) || exit 2
+[ -n "$errors" ] || exit 0
+printf %s "$errors" | grep -vx 'tar failed' >&2
+printf %s "$errors" | grep -qx 'tar failed' && exit 2
+printf %s "$errors" | grep -Eqv '^tar: |: (${GONE})$' && exit ${UNSUPPORTED}
+exit 1`
+
+/** Runs tar. For tar, a named file that was deleted is a fatal error. Here it counts as a change (exit code 1). */
+export const READ = String.raw`export LC_ALL=C
+exec 3>&1
+errors=$(tar "$@" 2>&1 >&3); code=$?
+printf %s "$errors" >&2
+[ $code = 2 ] || exit $code
+harmless='${GONE}|file changed as we read it|File removed before we read it|File shrank by .*'
+printf %s "$errors" | grep -Eqv ": ($harmless|Exiting with failure status due to previous errors)$" && exit 2
+exit 1`

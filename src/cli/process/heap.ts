@@ -1,0 +1,23 @@
+import {PerformanceObserver} from 'node:perf_hooks'
+import {getHeapStatistics, setFlagsFromString} from 'node:v8'
+
+const LARGE_HEAP_BYTES = 48 * 2 ** 20
+
+/**
+ * By default, Node.js lets the heap grow to four times its live size. With 400,000 files, that is more than 300 MiB.
+ * @param fromBytes the heap size at which the limit begins. In a small heap, streaming data would cause constant collections.
+ */
+export function limitHeapGrowth(fromBytes = LARGE_HEAP_BYTES): void {
+  try {
+    // Checks and file lists create many short-lived objects, for which Node.js would reserve another 40 MiB.
+    setFlagsFromString('--semi-space-growth-factor=1')
+    const observer = new PerformanceObserver(() => {
+      if (getHeapStatistics().used_heap_size < fromBytes) return
+      observer.disconnect()
+      setFlagsFromString('--heap-growing-percent=30')
+    })
+    observer.observe({entryTypes: ['gc']})
+  } catch {
+    // Other runtimes have no such setting.
+  }
+}

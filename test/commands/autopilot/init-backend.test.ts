@@ -1,0 +1,77 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {runCommand} from '../../helpers/run-command.js'
+
+describe('the backend that autopilot init writes', () => {
+  let folder: ConfigFolder
+  const at = (name: string): string => path.join(folder.path, name)
+  const program = (name: string, script = ''): void =>
+    fs.writeFileSync(at(`bin/${name}`), `#!/bin/sh\n${script}\n`, {mode: 0o755})
+
+  beforeEach(() => {
+    folder = new ConfigFolder()
+    fs.mkdirSync(at('bin'))
+    program('sudo', 'exec "$@"')
+    program('apt-get', `[ "$1" = update ] && exit 100; /bin/cp ${at('bin/sudo')} ${at('bin/restic')}`)
+  })
+  afterEach(() => folder.remove())
+
+  async function init(...flags: readonly string[]) {
+    const {exitCode, stderr} = await runCommand(['autopilot', 'init', '--yes', '--root', at('backups'), ...flags], {
+      configDir: folder.path,
+      env: {PATH: at('bin')},
+    })
+    expect(exitCode, stderr).to.equal(0)
+    return {stderr, backend: /backend: (\w+)/.exec(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))?.[1]}
+  }
+
+  it('is restic if that is installed, and the user learns where the password is', async () => {
+    program('restic')
+    const {backend, stderr} = await init()
+    expect(backend).to.equal('restic')
+    expect(stderr).to.contain(at('backups/restic.password')).and.to.contain('recovery-kit')
+    expect(stderr).to.contain('enough for about')
+  })
+
+  it('has all its passwords in a recovery kit that is printed before the first service is added', async () => {
+    program('restic')
+    await init('--copy-to', 'rest:http://127.0.0.1:9/')
+    const kit = await runCommand(['autopilot', 'recovery-kit', '--yes', '--json'], {configDir: folder.path})
+    const {files} = kit.json()
+    for (const file of ['backups/restic.password', 'secrets/autopilot-copies'])
+      expect(files[0].text).to.contain(fs.readFileSync(at(file), 'utf8').trim())
+    expect(files[1]).to.deep.equal({name: 'backup-key', text: fs.readFileSync(at('secrets/backup-key'), 'utf8')})
+    expect(JSON.stringify(files)).not.to.contain('RESTIC_PACK_SIZE')
+  })
+
+  it('is files without restic, which --yes does not install', async () => {
+    const {backend, stderr} = await init()
+    expect(backend).to.equal('files')
+    expect(stderr).to.contain('each backup of files is a full archive').and.not.to.contain('password')
+    expect(fs.existsSync(at('bin/restic'))).to.equal(false)
+  })
+
+  it('is restic after --install-restic, and files if the installation fails', async () => {
+    expect((await init('--install-restic')).backend).to.equal('restic')
+    fs.rmSync(at('bin/restic'))
+    program('apt-get', 'echo no network >&2; exit 100')
+    const {backend, stderr} = await init('--install-restic', '--replace')
+    expect(backend).to.equal('files')
+    expect(stderr).to.match(/cannot install restic: .*no network/)
+  })
+
+  it('is the one from --backend', async () => {
+    expect((await init('--backend', 'restic')).stderr).to.contain('will fail until')
+    program('restic')
+    expect((await init('--backend', 'files', '--replace')).backend).to.equal('files')
+  })
+
+  it('is files if the folder already has archives, so that they stay restorable', async () => {
+    program('restic')
+    fs.mkdirSync(at('backups/photos'), {recursive: true})
+    fs.writeFileSync(at('backups/photos/2026-01-31T03-30-00Z-run.json'), '{}')
+    expect((await init()).backend).to.equal('files')
+  })
+})

@@ -1,0 +1,242 @@
+import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
+import {randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {errAsync, ResultAsync} from 'neverthrow'
+import type {Listed} from '../../src/autopilot/catalog/destination.js'
+import type {Async, FileSet, Stream} from '../../src/autopilot/catalog/payload.js'
+import {Programs} from '../../src/autopilot/programs/program.js'
+import {toText} from '../../src/autopilot/programs/tar-format.js'
+import {packingProgram, unpackingProgram} from '../../src/autopilot/programs/tar.js'
+import {fileSet, missingTools, type FileSetSelection} from '../../src/autopilot/sources/file-set/file-set.js'
+import {tarStream} from '../../src/autopilot/sources/tar-stream.js'
+import {filesInTar, pipeInto} from '../../src/autopilot/sources/unpack.js'
+import {failure} from '../../src/domain/failure.js'
+import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
+import {ResticLab} from '../helpers/autopilot/restic-lab.js'
+
+describe('restic backups through a mirror', () => {
+  const {statfsSync} = fs
+  let lab: ResticLab
+  let programs: Programs
+  let repository: string
+  let selection: FileSetSelection
+  let newest: Listed | undefined
+  /** The names of the files that the last backup asked for, by batch. */
+  let fetched: string[][]
+  let beforeRead: () => 'fail' | void
+
+  beforeEach(() => {
+    lab = new ResticLab()
+    programs = new Programs({PATH: `${lab.at('bin')}:${process.env['PATH']}`})
+    repository = lab.create('repository')
+    selection = {paths: [lab.source], exclude: []}
+    newest = undefined
+    beforeRead = () => {}
+  })
+  afterEach(() => {
+    fs.statfsSync = statfsSync
+    shell('chmod -R u+rwX ..')
+    lab.remove()
+  })
+
+  function shell(script: string, cwd = lab.source): string {
+    return execFileSync('bash', ['-ec', script], {cwd, encoding: 'latin1'})
+  }
+
+  function store(): Async<Listed> {
+    const source = fileSet(selection, programs)
+    fetched = []
+    const read: FileSet['read'] = (paths, onFile) => {
+      if (beforeRead() === 'fail') return errAsync(failure('unreachable', 'the host is offline'))
+      fetched.push(paths.map((file) => path.relative(lab.source, toText(file))).filter((name) => name !== ''))
+      return source.read(paths, onFile)
+    }
+    const payload = {fileSet: {...source, read}, stream: tarStream(packingProgram(selection), programs)}
+    const opened = ResultAsync.fromSafePromise(lab.open(repository))
+    return opened.andThen((destination) => lab.store(destination, payload, newest && {parent: newest.receipt}))
+  }
+
+  async function backUp(): Promise<string[]> {
+    newest = await succeeded(store())
+    return fetched.flat()
+  }
+
+  async function stream(): Promise<Stream> {
+    const destination = await lab.open(repository)
+    return (await succeeded(destination.get(newest!.receipt, () => {}))).stream!
+  }
+
+  /** Extracts an archive, and returns the folder that corresponds to the source. */
+  async function extract(archive: Stream): Promise<string> {
+    const folder = fs.mkdtempSync(lab.at('restored-'))
+    await succeeded(pipeInto(archive, unpackingProgram(folder, undefined), programs))
+    return path.join(folder, lab.source)
+  }
+
+  /** tar packs everything that it can restore, so equal archives mean equal files. */
+  async function expectRestorable(): Promise<void> {
+    const options = `--format=posix --sort=name --acls --xattrs --pax-option=exthdr.name=x,delete=atime,delete=ctime`
+    const digest = `tar -c ${options} . | sha256sum; find . -printf '%p %y %m %n %T@ %l\n' | sort`
+    expect(shell(digest, await extract(await stream()))).to.equal(shell(digest))
+  }
+
+  const formats = (): string[] => lab.restic(repository, 'snapshots', '--json').match(/format=\w+|homelab-\w+"/g) ?? []
+  const mirror = (): string => path.join(lab.at('cache/mirrors'), fs.readdirSync(lab.at('cache/mirrors'))[0]!, 'files')
+
+  function limitSpace(bytes: number): void {
+    fs.statfsSync = ((file: string) =>
+      file.includes('mirrors') ? {bavail: bytes, bsize: 1} : statfsSync(file)) as typeof statfsSync
+  }
+
+  function fakeProgram(name: string, script: string): void {
+    const real = shell(`command -v ${name}`).trim()
+    fs.mkdirSync(lab.at('bin'), {recursive: true})
+    fs.writeFileSync(lab.at(`bin/${name}`), `#!/bin/sh\nreal=${real}\n${script}\n`, {mode: 0o755})
+  }
+
+  it('a mirrored backup restores names, links, holes and attributes exactly', async () => {
+    shell(String.raw`mkdir -p a/empty a.b locked; echo 1 >a/$'bad\xff'; echo 2 >$'line\nbreak \\0011 \0011'; echo 3 >a.b/größe
+      echo 4 >-$(printf 'x%.0s' {1..200}); : >empty; mkfifo fifo; ln -s $'to\xfe' link; ln cat.jpg a/hard; ln cat.jpg a/hard2
+      truncate -s 3M holes; echo middle >>holes; truncate -s 9M holes; echo 5 >locked/old; touch -d '1960-01-01 00:00:00.25' locked/old
+      setfattr -n user.raw -v 0xff000a80 a.b/größe; setfacl -m u:1234:r cat.jpg; setfacl -dm u:1234:r a/empty
+      [ $UID != 0 ] || { mknod null c 1 3; chown 3000000:5 empty; }; chmod 4755 empty; chmod 444 locked/old; chmod 555 locked`)
+    await backUp()
+    await expectRestorable()
+    expect(shell('find . -perm /6000 -o -type p -o -type c -o -name "*.jpg" -printf %b', mirror())).to.match(/^[0-8]$/)
+
+    const archive = await stream()
+    const folder = await extract(archive.subtree!(`${lab.source}/a`))
+    expect(shell('ls; stat -c %h,%s a/hard2', folder)).to.equal('a\n2,400000\n')
+    const file = await extract(archive.subtree!(`${lab.source}/holes`))
+    expect(shell(`cmp holes ${lab.source}/holes; ls; du -m holes`, file)).to.equal('holes\n1\tholes\n')
+
+    fs.rmSync(lab.at('cache'), {recursive: true})
+    const listed = await succeeded((await lab.open(repository)).files(newest!.receipt))
+    const packed = await succeeded(filesInTar((sink) => tarStream(packingProgram(selection), programs).read(sink)))
+    expect(listed).to.have.deep.members(packed)
+    lab.restic(repository, 'restore', 'latest', '--target', lab.at('plain'))
+    shell(`cmp cat.jpg ${lab.source}/cat.jpg; [ "$(stat -c %a locked/old)" = 444 ]`, lab.at(`plain${lab.source}`))
+  })
+
+  it('only changed files are fetched, even if their size and modification time are the same', async () => {
+    shell('echo old >note; mkdir folder cache; echo 1 >folder/file; echo 2 >becomes-folder; echo 3 >cache/file')
+    selection = {...selection, exclude: ['cache']}
+    await backUp()
+    expect(await backUp()).to.deep.equal([])
+    shell(`touch -r note ../time; echo new >note; touch -r ../time note
+      rm -r cache folder becomes-folder; ln -s /etc folder; mkdir becomes-folder; echo 4 >becomes-folder/file`)
+    expect(await backUp()).to.deep.equal(['becomes-folder', 'becomes-folder/file', 'folder', 'note'])
+    await expectRestorable()
+  })
+
+  it('a lost mirror is rebuilt from the previous snapshot without fetching files', async () => {
+    await backUp()
+    fs.rmSync(lab.at('cache'), {recursive: true})
+    expect(await backUp()).to.deep.equal([])
+    await expectRestorable()
+  })
+
+  it('files are fetched again if the previous snapshot has lost their data', async () => {
+    await backUp()
+    shell('rm -f "$(ls -S data/*/* | head -1)"', repository)
+    lab.restic(repository, 'rebuild-index')
+    expect(await backUp()).to.deep.equal(['cat.jpg'])
+    await expectRestorable()
+  })
+
+  it('a placeholder that restic has read is never stored as the file', async () => {
+    await backUp()
+    const {lutimesSync} = fs
+    // Changes the placeholder after it was checked, while its directory is finished.
+    fs.lutimesSync = (...args) => {
+      fs.lutimesSync = lutimesSync
+      fs.utimesSync(path.join(mirror(), lab.source, 'cat.jpg'), 5, 5)
+      lutimesSync(...args)
+    }
+    shell('touch -d 2020-01-01 .')
+    expect(await backUp()).to.deep.equal(['cat.jpg'])
+    await expectRestorable()
+  })
+
+  it('a fetched file that another process overwrites in the mirror is fetched again', async () => {
+    await backUp()
+    shell('echo right >note')
+    const [note, time] = [path.join(mirror(), lab.source, 'note'), lab.at('time')]
+    const overwrite = `touch -r ${note} ${time}; echo wrong >${note}; touch -r ${time} ${note}`
+    fakeProgram('restic', `[ "$1" != backup ] || [ -e ${time} ] || { ${overwrite}; }; exec $real "$@"`)
+    expect(await backUp()).to.include('cat.jpg')
+    await expectRestorable()
+  })
+
+  it('a file that tar has padded with zeros is fetched again, although it has not changed', async () => {
+    const warning = 'tar: ./cat.jpg: File shrank by 9 bytes; padding with zeros'
+    fakeProgram('tar', `case $* in *files-from*) $real "$@"; echo '${warning}' >&2; exit 2; esac; $real "$@"`)
+    await backUp()
+    fs.rmSync(lab.at('bin/tar'))
+    expect(await backUp()).to.deep.equal(['cat.jpg'])
+  })
+
+  it('a folder that is renamed during the listing causes a warning', async () => {
+    shell('mkdir folder')
+    fakeProgram('stat', `case $* in *folder*) mv ${lab.source}/folder ${lab.source}/moved; esac; $real "$@"`)
+    const [warning] = await succeeded(fileSet(selection, programs).list(() => {}))
+    expect(warning).to.match(/files changed .*folder.*No such file/)
+  })
+
+  it('a source larger than the free space is stored in batches, and continues after an interruption', async () => {
+    for (const name of ['dog.jpg', 'eel.jpg']) lab.write(name, randomBytes(400_000))
+    limitSpace(1_200_000)
+    beforeRead = () => (fetched.length === 1 ? 'fail' : undefined)
+    expect((await failed(store())).kind).to.equal('unreachable')
+    beforeRead = () => {}
+    await backUp()
+    expect(fetched).to.deep.equal([['dog.jpg'], ['eel.jpg']])
+    expect(formats()).to.deep.equal(['format=indexed'])
+    await expectRestorable()
+  })
+
+  it('a file that is deleted after the listing is left out, but a file that cannot be read fails the backup', async () => {
+    lab.write('temporary', 'x')
+    beforeRead = () => fs.rmSync(path.join(lab.source, 'temporary'), {force: true})
+    await backUp()
+    await expectRestorable()
+    lab.write('new', 'x')
+    fakeProgram('tar', 'case $* in *files-from*) $real "$@"; echo "tar: new: Read error" >&2; exit 2; esac; $real "$@"')
+    expect((await failed(store())).message).to.contain('Read error')
+  })
+
+  it('an extra file replaces the original, and is fetched every time', async () => {
+    const original = path.join(lab.source, 'cat.jpg')
+    fs.writeFileSync(lab.at('dump'), 'consistent')
+    selection = {...selection, excludedPaths: [original], extraFiles: new Map([[lab.at('dump'), original]])}
+    await backUp()
+    expect(await backUp()).to.deep.equal(['cat.jpg'])
+    expect(lab.restic(repository, 'dump', 'latest', original)).to.equal('consistent')
+  })
+
+  it('the tar stream is stored if a file does not fit or the host lacks GNU stat', async () => {
+    limitSpace(500_000)
+    await backUp()
+    fs.statfsSync = statfsSync
+    fakeProgram('ssh', 'for command; do :; done; exec sh -c "$command"')
+    selection = {...selection, host: {destination: 'nas'}}
+    expect(await missingTools(selection.host, programs)).to.equal(undefined)
+    fakeProgram('stat', 'exit 1')
+    expect(await missingTools(selection.host, programs)).to.contain('GNU stat')
+    await backUp()
+    expect(formats()).to.deep.equal(['format=tar', 'format=tar'])
+    await expectRestorable()
+  })
+
+  it('a host cannot write outside of the mirror through a symbolic link', async () => {
+    shell('mkdir folder; echo attack >folder/file')
+    const swap = `rm -r ${lab.source}/folder; mkdir ${lab.at('bait')}; ln -s ${lab.at('bait')} ${lab.source}/folder`
+    const send = `echo attack >${lab.at('bait/file')}; $real "$@"; rm ${lab.at('bait/file')}; exit`
+    fakeProgram('tar', `case $* in *files-from*) ${swap}; ${send}; esac; $real "$@"`)
+    await backUp()
+    expect(fs.readdirSync(lab.at('bait'))).to.deep.equal([])
+    expect(formats()).to.deep.equal(['format=tar'])
+  })
+})

@@ -1,0 +1,55 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import sinon from 'sinon'
+import {downloadLines, forecastDestinations} from '../../../../src/autopilot/jobs/forecast.js'
+import {JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+
+describe('the forecast for destinations', () => {
+  let lab: JobLab
+  let freeBytes: number
+  const findings = () => lab.autopilot.catalog.openFindings().filter(({kind}) => kind === 'low-space')
+
+  beforeEach(async () => {
+    lab = await JobLab.create()
+    lab.primary.traits = {folder: os.tmpdir()}
+    lab.configure({services: [serviceNamed('photos', {type: 'generic'})]})
+    lab.configureBackup({root: os.tmpdir(), retention: {last: 10}})
+    freeBytes = 500 * MIB
+    sinon.stub(fs, 'statfsSync').callsFake(() => ({bavail: freeBytes, bsize: 1}) as never)
+  })
+  afterEach(() => sinon.restore())
+
+  it('opens one notice after a first backup if the archives will not fit, and resolves it when they will', async () => {
+    await lab.night()
+    const [opened] = findings()
+    expect(opened).to.include({severity: 'notice'})
+    expect(opened?.message).to.contain('needs about 1.1 GiB, and 600 MiB are available')
+    expect(opened?.nextStep).to.contain('backend: restic')
+    await lab.night()
+    expect(findings().map(({id}) => id)).to.deep.equal([opened?.id])
+
+    freeBytes = 5000 * MIB
+    await lab.night()
+    expect(findings()).to.deep.equal([])
+    freeBytes = 0
+    await lab.night()
+    expect(findings()).to.deep.equal([])
+  })
+
+  it('opens no notice if the backups share their data', async () => {
+    lab.primary.traits = {folder: os.tmpdir(), isPooled: true}
+    await lab.night()
+    expect(findings()).to.deep.equal([])
+  })
+
+  it('shows the monthly download of a remote repository, which follows read_back', async () => {
+    lab.usb.traits = {isPooled: true}
+    lab.addCopies({}, {readBack: {share: 0.5}})
+    const lines = async () => downloadLines(await forecastDestinations(lab.autopilot))
+    expect((await lines())[0]).to.contain('homelab autopilot estimate')
+    await lab.night()
+    // Half of 100 MiB, and 0.2 MiB of assumed changes on each of 30 nights.
+    expect((await lines())[0]).to.contain('usb: verification downloads about 56 MiB per month')
+  })
+})

@@ -144,7 +144,7 @@ describe('findings in the dashboard', () => {
   it('the service page shows an old held backup without expanding the list', async () => {
     autopilot.catalog.saveFinding(NOTICE)
     const [visible = ''] = (await get('/services/db')).split('<details>')
-    expect(visible).to.contain('held by <a href="#finding-aaa111">').and.contain(`<code>backup-${BACKUPS}</code>`)
+    expect(visible).to.contain('held by <a href="#finding-aaa111">').and.contain(`>backup-${BACKUPS}</code>`)
     expect(visible).to.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
     expect(visible).not.to.contain(`backup-${BACKUPS - 1}`)
   })

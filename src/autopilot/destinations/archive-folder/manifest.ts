@@ -21,6 +21,8 @@ const manifestSchema = z.object({
   version: z.literal(1),
   service: z.string(),
   run: z.string(),
+  /** Random, and different for each replica of a backup. Absent in older backups. */
+  nonce: text,
   configFile: text,
   computer: text,
   host: text,
@@ -104,13 +106,17 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // A copy gets its own ctime. Where that has only whole seconds, as on FAT, the marker tells two disks apart.
+  // The nonce tells our own copies apart, which may be finished within one tick of the clock. A copy that someone else made has
+  // its own ctime. Where that has only whole seconds, as on FAT, the marker tells two disks apart.
+  const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {
     receipt: receiptFrom(manifest),
     isAuthentic: manifest.trust === 'signed',
     fingerprint: fingerprintOf(folder, manifest.archive),
-    ...(stats !== undefined && {objectId: `${manifest.archive} ${stats.size} ${Math.floor(stats.ctimeMs)}${disk}`}),
+    ...(stats !== undefined && {
+      objectId: `${manifest.archive} ${stats.size} ${Math.floor(stats.ctimeMs)}${disk}${nonce}`,
+    }),
     ...(message !== undefined && {damage: {message}}),
   }
 }

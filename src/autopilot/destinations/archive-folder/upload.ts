@@ -1,3 +1,4 @@
+import {randomUUID} from 'node:crypto'
 import {ok, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
@@ -149,6 +150,7 @@ function uploadTo(context: UploadContext): Upload {
 function manifestOf({at, label, options}: UploadContext, pending: Pending, summary: Summary): Manifest {
   return {
     version: 1,
+    nonce: randomUUID(),
     service: at.target.service.name,
     run: label.run,
     configFile: label.configFile,

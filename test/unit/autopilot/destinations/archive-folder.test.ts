@@ -224,6 +224,17 @@ describe('archive folders', () => {
       expect((await list('second-mount')).replicas[0]!.objectId).to.equal(objectId)
     })
 
+    it('two replicas that were finished within one tick of the clock are different objects', async () => {
+      await succeeded(copy(await backUp()))
+      const {lstatSync} = fs
+      const stub = sinon.stub(fs, 'lstatSync').callsFake((name, options) => {
+        const stats = lstatSync(name, options)
+        return stats && Object.assign(stats, {ctimeMs: 1234.5})
+      })
+      const [original, copied] = await Promise.all([list(), list('usb')]).finally(() => stub.restore())
+      expect(copied.replicas[0]!.objectId).not.to.equal(original.replicas[0]!.objectId)
+    })
+
     it('a copy keeps to the bandwidth limit', async () => {
       const original = await backUp()
       const usb = await lab.open('usb', {bytesPerSecond: 50_000})

@@ -9,6 +9,7 @@ import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
 const PACKAGES = {
   '/usr/lib/python3/dist-packages/proxmoxer': 'python3-proxmoxer',
   '/usr/lib/python3/dist-packages/requests': 'python3-requests',
+  '/usr/lib/postgresql/*/lib': 'postgresql',
   busybox: 'busybox-static',
   caddy: 'caddy',
   chromium: 'chromium',
@@ -22,6 +23,7 @@ const PACKAGES = {
   ip: 'iproute2',
   jq: 'jq',
   libvirtd: 'libvirt-daemon-system libvirt-daemon-driver-qemu',
+  mariadbd: 'mariadb-server',
   ping: 'iputils-ping',
   promtool: 'prometheus',
   'qemu-img': 'qemu-utils',

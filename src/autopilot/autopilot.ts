@@ -24,6 +24,8 @@ export interface Installation {
   readonly drivers: new (autopilot: Autopilot) => Drivers
   /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
   readonly cacheFolder?: string
+  /** Folder with the state database, and with the records that undo restores. */
+  readonly stateFolder?: string
   /** Folder in which processes share the progress of their transfers. */
   readonly progressFolder?: string
   /** Called once per second while transfers are running, and with an empty list after the last one. */

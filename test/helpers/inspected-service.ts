@@ -124,6 +124,7 @@ export class InspectedService {
         previous: {receipt: previous.receipt, ...(canReadLists && !isGuest && {files: listed(previous.files)})},
       }),
       ...(this.history && {history: this.history}),
+      ...(!isGuest && {earlier: this.backups.map(({receipt}) => receipt).toReversed()}),
       earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
       findings: this.findings,
       configuredPaths: this.configuredPaths,

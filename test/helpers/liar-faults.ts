@@ -101,7 +101,7 @@ export const FAULTS: readonly LiarFault[] = [
     name: 'a database is copied only in part',
     fits: isKind('database'),
     programs: () => ({
-      sqlite3: `"$real" "$@" || exit; for word; do case "$word" in .backup*) file=\${word#*\\'}; truncate -s 4096 "\${file%\\'}";; esac; done`,
+      cmp: '"$real" "$@" || exit; truncate -s 4096 copy',
     }),
     names: itsPath,
   },

@@ -3,6 +3,7 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {gunzipSync} from 'node:zlib'
+import {METADATA_FOLDER} from '../../src/autopilot/catalog/metadata.js'
 import type {Dice} from './random-clusters.js'
 
 /** Something with data of its own that a service consists of. */
@@ -57,8 +58,8 @@ export function makeService(die: Dice, name: string, folder: string): LiarServic
 function projectOf(name: string, paths: readonly string[]): string {
   const isFolder = (file: string): boolean => fs.statSync(file).isDirectory()
   const volumes = paths.filter((one) => isFolder(one)).map((one) => path.basename(one))
-  const mounts = paths.map((one) =>
-    isFolder(one) ? {type: 'volume', source: path.basename(one)} : {type: 'bind', source: one},
+  const mounts = paths.map((target) =>
+    isFolder(target) ? {type: 'volume', source: path.basename(target), target} : {type: 'bind', source: target, target},
   )
   const named = Object.fromEntries(volumes.map((one) => [one, {name: `${name}_${one}`}]))
   return JSON.stringify({name, services: {app: {image: 'app', volumes: mounts}}, volumes: named})
@@ -66,8 +67,8 @@ function projectOf(name: string, paths: readonly string[]): string {
 
 /** What `docker` answers about these projects. $data: the folder of all services */
 export const DOCKER = `case "$*" in
-  'compose version' | ps*) ;;
-  compose*config) cat "$3/compose.yml" ;;
+  'compose version' | ps* | 'network ls'*) ;;
+  compose*config) for word; do case $word in --project-directory=*) cat "\${word#*=}/compose.yml" ;; esac; done ;;
   'volume ls --quiet') cd "$data" && for one in */part-*; do echo "\${one%/*}_\${one#*/}"; done ;;
   'volume inspect '*) shift 2; all=
     for one; do all="$all,{\\"Name\\": \\"$one\\", \\"Mountpoint\\": \\"$data/\${one%_*}/\${one#*_}\\", \\"Options\\": null}"; done
@@ -106,7 +107,7 @@ function fill(die: Dice, part: LiarPart): void {
   for (let index = die.between(14, 20); index > 0; index--) addFile(die, part)
 }
 
-/** A file that `pre` names and that was written a moment ago would be taken for its output. */
+/** Days pass within moments, so the files of the previous day have to be made older. */
 function backdate(file: string): void {
   const yesterday = Date.now() / 1000 - 86_400
   fs.utimesSync(file, yesterday, yesterday)
@@ -163,9 +164,9 @@ export function contentsOf({parts}: LiarService): Contents {
   return new Map(files.filter((file) => !isJournal(file)).map((file) => [file, digestOf(dumps.get(file) ?? file)]))
 }
 
-/** Reads what was restored to a folder. */
+/** Reads the restored files of a service from a folder, without the files that the autopilot has added. */
 export function restoredIn(folder: string): Contents {
-  const files = filesOf(folder).filter((file) => !isJournal(file))
+  const files = filesOf(folder).filter((file) => !isJournal(file) && !file.startsWith(`${folder}${METADATA_FOLDER}/`))
   return new Map(files.map((file) => [file.slice(folder.length), digestOf(file)]))
 }
 

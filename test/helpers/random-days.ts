@@ -7,7 +7,8 @@ import {chooseBackup, openBackup} from '../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../src/autopilot/jobs/restore.js'
 import {refreshTargets} from '../../src/autopilot/jobs/scrub.js'
 import {Daemon} from '../../src/autopilot/daemon/daemon.js'
-import {UpdateRuns} from '../../src/autopilot/runs/updates.js'
+import {ageTogether} from '../../src/autopilot/updates/age.js'
+import {UpdateRuns} from '../../src/autopilot/update-runs/updates.js'
 import {Updaters} from '../../src/autopilot/services/updaters.js'
 import type {AutopilotSettings, ServiceSettings} from '../../src/autopilot/settings/settings.js'
 import {primaryTargets} from '../../src/autopilot/settings/target.js'
@@ -189,6 +190,7 @@ class World {
     const service = this.services.get(name)!
     return {
       available: async () => ok(service.version % 2 === 1 ? [{name: 'software'}] : []),
+      applyAge: async (found, rule) => ok(ageTogether(found, rule)),
       apply: async () => {
         if (service.version % 2 === 1) {
           service.isOn = false

@@ -280,16 +280,15 @@ describe('copies', function () {
     await lab.run('backup', 'run')
     lab.write('srv/photos/cat.jpg', 'today')
     const {exitCode} = await lab.run('backup', 'restore', 'photos', '--in-place', '--yes')
-    expect([exitCode, fs.readlinkSync(lab.at('srv')), fs.statSync(lab.at('disk/photos/cat.jpg')).size]).to.deep.equal(
-      isNewRestic() ? [8, 'disk', 5] : [0, 'disk', 400_000],
-    )
+    const {size} = fs.statSync(lab.at('disk/photos/cat.jpg'))
+    expect([exitCode, fs.readlinkSync(lab.at('srv')), size]).to.deep.equal([0, 'disk', 400_000])
   })
 
   const FORGERIES = {
-    'a link': ['photos/link', 'photos', 'was not a symbolic link'],
-    'an empty folder': ['outside/file', '', 'is outside of the folders of photos'],
-  }
-  for (const [what, [folder, root, message]] of Object.entries(FORGERIES))
+    'a link': ['photos/link', 'photos', 0],
+    'an empty folder': ['outside/file', '', 5],
+  } as const
+  for (const [what, [folder, root, exitCode]] of Object.entries(FORGERIES))
     it(`that somebody has forged do not reach other files through ${what}`, async () => {
       lab.configure([], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
@@ -300,8 +299,8 @@ describe('copies', function () {
       const login = {RESTIC_REPOSITORY: lab.at('main/restic'), RESTIC_PASSWORD_FILE: lab.at('cloud.password')}
       execFileSync('sh', ['-ec', script], {cwd: lab.home, env: {...process.env, ...login, HOME: lab.home}})
       const {id} = (await lab.run('backup', 'list')).result.find(({run}: {run: string}) => run === 'forged')
-      const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--in-place', '--yes')
-      expect(result.error.message).to.contain(message)
+      const restored = await lab.run('backup', 'restore', 'photos', '--backup', id, '--in-place', '--yes')
+      expect(restored.exitCode, JSON.stringify(restored.result)).to.equal(exitCode)
       expect(fs.statSync(lab.at('outside/file')).isFile()).to.equal(true)
     })
 

@@ -7,12 +7,11 @@ import type {Reading} from '../../src/autopilot/file/reading.js'
 import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
 import type {RawService} from '../../src/autopilot/file/schema.js'
 import type {Failure} from '../../src/domain/failure.js'
+import type {Sighting} from '../../src/autopilot/settings/update.js'
 import {ComposeUpdates} from '../../src/autopilot/updates/compose.js'
 import {servicesOnHosts} from '../../src/autopilot/file/draft.js'
 import {kindOf} from '../../src/autopilot/services/list.js'
 import {probe} from '../../src/autopilot/checks/probe.js'
-import {systemClock} from '../../src/domain/time/clock.js'
-import {tryProject} from '../../src/autopilot/restore-tests/project.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
@@ -141,58 +140,12 @@ describeAsRoot('Compose projects', () => {
     await succeeded(lab.restore(backup, target))
     expect(docker.run('find', target, '-type', 'f', '-printf', '/%P\n').trimEnd().split('\n').sort()).to.deep.equal(
       [
+        '/_homelab/application.json',
         ...['.env', 'docker-compose.yml', 'dump', 'posts'].map((name) => path.join(folder, name)),
         ...[path.join(outside, 'photo'), docker.at('data-root/volumes/notes_data/_data/starts')],
       ].sort(),
     )
     expect(fs.readFileSync(path.join(target, folder, 'dump'), 'utf8')).to.equal('1\n1\n')
-  })
-
-  it('are started from their backup next to the original, without a network, and checked', async () => {
-    const serve = '/busybox cat /data/page && exec /busybox httpd -f -p 80 -h /data'
-    docker.publish('site', {version: '1', runs: serve})
-    docker.publish('reader', {
-      version: '1',
-      runs: 'until /busybox wget -q -O - http://web/page; do /busybox sleep 0.1; done; exec /busybox sleep 1000',
-    })
-    const folder = project('shop', {
-      web: {image: docker.image('site')},
-      reader: {image: docker.image('reader'), depends_on: ['web'], restart: 'always'},
-    })
-    const page = docker.at('data-root/volumes/shop_data/_data/page')
-    compose(folder, 'up', '--no-start')
-    fs.writeFileSync(page, 'hello\n')
-    const {service} = configured({name: 'shop', compose: folder})
-    lab.service = service
-    const {backup} = await succeeded(lab.backUp())
-    const warnings: string[] = []
-    const test = async (name: string, change?: (root: string) => void) => {
-      const root = docker.at(name)
-      fs.mkdirSync(root)
-      await succeeded(lab.restore(backup, root))
-      change?.(root)
-      const checks = [{type: 'http', url: 'http://shop.lan/page', contains: 'hello', timeoutMs: 60_000}]
-      const {signal} = new AbortController()
-      const means = {checks, clock: systemClock, programs, signal, warn: (text: string) => void warnings.push(text)}
-      const tried = await tryProject({...service, compose: folder}, root, means)
-      expect(docker.run('docker', 'ps', '--all', '--quiet', '--filter', 'name=homelab-test')).to.equal('')
-      return tried.match(
-        (seen) => seen.join(', '),
-        ({message}) => message,
-      )
-    }
-    fs.rmSync(page)
-    expect(await test('whole')).to.equal('2 containers, http://shop.lan/page')
-    expect(await test('without-page', (root) => fs.rmSync(path.join(root, page)))).to.contain('web has ended')
-    expect(warnings).to.deep.equal([])
-    const twice = (root: string): void => {
-      const file = path.join(root, folder, 'docker-compose.yml')
-      const config = JSON.parse(fs.readFileSync(file, 'utf8')) as {services: Record<string, object>}
-      for (const one of Object.values(config.services)) Object.assign(one, {ports: ['8080:80']})
-      fs.writeFileSync(file, JSON.stringify(config))
-    }
-    expect(await test('two-on-a-port', twice)).to.equal('')
-    expect(warnings.join()).to.match(/only its files were tested: \w+ and \w+ both use port 80/)
   })
 
   describe('updates', () => {
@@ -240,6 +193,35 @@ describeAsRoot('Compose projects', () => {
       valueOf(await updates.forget(first))
       expect(valueOf(await updates.waysBack())).to.deep.equal([second])
       expect(images()).to.equal(before - 1)
+    })
+
+    it('install exactly the image that is old enough, also in a profile, and name unchecked images', async () => {
+      docker.publish('daily', release('1'))
+      const folder = project('aged', {
+        daily: {image: docker.image('daily'), profiles: ['on']},
+        debug: {image: docker.image('debug'), profiles: ['off']},
+      })
+      compose(folder, '--profile', 'on', 'up', '--detach')
+      let sightings: readonly Sighting[] = []
+      const check = async (now: number) => {
+        const updates = updater(folder)
+        const rule = {now, sightings, minAgeMs: 2, securityMinAgeMs: 0}
+        const aged = valueOf(await updates.applyAge(valueOf(await updates.available()), rule))
+        sightings = aged.sightings
+        return aged.updates
+      }
+      docker.publish('daily', release('2'))
+      await check(0)
+      docker.publish('daily', release('3'))
+      await check(1)
+      const found = await check(2)
+      expect(found.map(({available, state}) => [available, state])).to.deep.equal([
+        ['2', undefined],
+        ['3', 'waiting'],
+        [undefined, 'not checked'],
+      ])
+      valueOf(await updater(folder).apply(RUN, false, found.slice(0, 1)))
+      expect(await starts(folder, 2)).to.deep.equal(['1', '2'])
     })
 
     it('create containers again that share the network or processes of a new one', async () => {
@@ -292,6 +274,12 @@ describeAsRoot('Compose projects', () => {
       valueOf(await afterCrash.rollBack(kept))
       valueOf(await afterCrash.probe())
       expect((await starts(folder, 6)).slice(-2)).to.have.members(['web-1', 'worker-1'])
+    })
+
+    it('name an image from docker build or docker load as not checked', async () => {
+      docker.run('docker', 'import', docker.at('root.tar'), docker.image('own'))
+      const found = valueOf(await updater(project('own', {own: {image: docker.image('own')}})).available())
+      expect(found.map(({name, state}) => [name, state])).to.deep.equal([[docker.image('own'), 'not checked']])
     })
 
     it('change nothing if an image is gone, or the registry is off', async () => {

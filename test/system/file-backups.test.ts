@@ -217,6 +217,17 @@ describe('file backups', () => {
         expect(names).to.include('note').and.not.to.include('stored')
       })
 
+      it('a restore in place gives unchanged files their ACLs and extended attributes back, without replacing them', async () => {
+        lab.write('shared/cat.jpg', 'photo')
+        const shell = (script: string) => execFileSync('sh', ['-ec', script], {cwd: lab.source})
+        shell('setfacl -R -m u:12345:r,g:54321:r shared; setfattr -n user.tag -v cat shared shared/cat.jpg')
+        const original = describeTree(lab.source, {holes: false})
+        const backup = await backUp()
+        shell('setfacl -b shared; setfattr -x user.tag shared/cat.jpg')
+        expect(await succeeded(lab.restore(backup))).not.to.have.any.keys('displaced', 'warnings')
+        expect(describeTree(lab.source, {holes: false})).to.equal(original)
+      })
+
       for (const name of ['folder', 'file']) {
         it(`a restore in place never writes through a symbolic link that has replaced a ${name}`, async () => {
           const [victim, replaced] = [lab.at('victim'), path.join(lab.source, name)]
@@ -227,11 +238,8 @@ describe('file backups', () => {
           fs.mkdirSync(victim)
           fs.writeFileSync(path.join(victim, 'a'), 'victim')
           fs.symlinkSync(name === 'folder' ? victim : path.join(victim, 'a'), replaced)
-          const restored = await lab.restore(backup)
-          expect(fs.readFileSync(path.join(victim, 'a'), 'utf8')).to.equal('victim')
-          expect(restored.isOk()).to.equal(backend === 'files')
-          fs.rmSync(replaced, {recursive: true})
           await succeeded(lab.restore(backup))
+          expect(fs.readFileSync(path.join(victim, 'a'), 'utf8')).to.equal('victim')
           for (const file of ['folder/a', 'file'])
             expect(fs.readFileSync(path.join(lab.source, file), 'utf8')).to.equal('backup')
         })
@@ -441,9 +449,8 @@ describe('file backups', () => {
 
       usePaths(...names.map((name) => path.join(lab.source, name)))
       const backup = await backUp()
-      fs.rmSync(path.join(lab.source, 'a'))
-      lab.write('a/in the way', '')
-      expect((await failed(lab.restore(backup))).message).to.contain('/a: Cannot open')
+      lab.wrap('tar', `mkdir -p "${lab.at('out')}${lab.source}/a/in the way"; exec $real "$@"`)
+      expect((await failed(lab.restore(backup, lab.at('out')))).message).to.contain('/a: Cannot open')
     })
 
     it('nothing is written to the mount point of a disk that is removed during or before a backup', async () => {

@@ -15,7 +15,6 @@ import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '..
 
 const LAB = {destination: 'lab'}
 const LOCAL_SSH = 'for line; do :; done; exec sh -c "$line"'
-const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
 const CONTEXT = {run: RUN, earlier: []}
 
 describe('capturing the files of a service', () => {
@@ -66,12 +65,16 @@ describe('capturing the files of a service', () => {
     })
 
     it('offers the file tree only for local files without database copies', async () => {
-      execFileSync('sqlite3', [at('source/app.db'), 'create table a (b)'])
       const treeOf = async (more: Partial<ServiceSettings>) =>
         (await captureFiles(fileService([source], more), {programs: stubs({ssh: LOCAL_SSH})})).payload.tree
-      expect(await treeOf({exclude: ['*.tmp']})).to.deep.equal({paths: [source], exclude: ['*.tmp'], excludedPaths: []})
+      expect(await treeOf({exclude: ['*.tmp']})).to.deep.equal({
+        paths: [source],
+        exclude: ['*.tmp', '.homelab-displaced'],
+        excludedPaths: [],
+      })
       expect(await treeOf({host: LAB})).to.equal(undefined)
-      expect(await treeOf({sqlite: 'app.db'})).to.equal(undefined)
+      execFileSync('sqlite3', [at('source/app.db'), 'create table a (b)'])
+      expect(await treeOf({})).to.equal(undefined)
     })
 
     it('can be read twice, also by a sink that starts after tar has ended', async () => {
@@ -134,7 +137,7 @@ describe('capturing the files of a service', () => {
       }
       ;(await readInto(drain, service, failingAt(0)))._unsafeUnwrap()
       const calls = fs.statSync(at('calls')).size
-      expect(calls).to.be.within(2, 12)
+      expect(calls).to.be.within(2, 13)
       for (let call = 1; call <= calls; call++)
         expect(isAway((await readInto(drain, service, failingAt(call)))._unsafeUnwrapErr()), `${call}`).to.equal(true)
     })
@@ -316,114 +319,6 @@ describe('capturing the files of a service', () => {
         expect(namesWith('mayBeEmpty', earlier[0]!), `night ${night}`).to.deep.equal([cache])
         fs.rmSync(at(`${used}/table`), {force: true})
       }
-    })
-  })
-
-  describe('dumps', () => {
-    let earlier: ListedCapture[]
-    beforeEach(() => (earlier = []))
-
-    /** Makes the existing files one day old, and captures the source with this hook. */
-    async function night(pre: string, more: Partial<ServiceSettings> = {}): Promise<ListedCapture> {
-      execFileSync('find', [source, '-type', 'f', '-exec', 'touch', '-d', 'yesterday', '{}', '+'])
-      earlier.unshift(await captureFiles(fileService([source], {pre, ...more}), {earlier}))
-      return earlier[0]!
-    }
-
-    it('are reported if pre writes them to another folder', async () => {
-      fs.mkdirSync(at('home'))
-      const pre = `cd ~ && echo data >~/app.sql && : >${folder}/lock && echo good >${source}/good.sql`
-      const programs = new Programs({...process.env, HOME: at('home')})
-      const captured = await captureFiles(fileService([source], {pre}), {programs})
-      expect(namesWith('leftOut', captured)).to.deep.equal(['home/app.sql'])
-    })
-
-    it('a live database that pre reads is not mistaken for a dump in another folder', async () => {
-      const pre = `echo row >>${folder}/live.db; cat ${folder}/live.db >${source}/good.sql`
-      expect(namesWith('leftOut', await night(pre))).to.deep.equal([])
-    })
-
-    it('are reported if they are excluded', async () => {
-      fs.mkdirSync(at('source/scratch'))
-      const pre = `cd ${source}; echo data >scratch/db.sql; echo data >good.sql`
-      for (const pattern of ['scratch', at('source/scratch'), 'db.*'])
-        expect(namesWith('leftOut', await night(pre, {exclude: [pattern]})), pattern).to.deep.equal([
-          'source/scratch/db.sql',
-        ])
-    })
-
-    it('have a problem for as long as pre no longer writes them', async () => {
-      fs.mkdirSync(at('source/pg/16'), {recursive: true})
-      const dumps = ['mysql.sql', 'pg/16/all.sql', 'wiki-$(date +%s).sql']
-      const problemsWithout = async (stopped?: number) => {
-        const commands = dumps.map((dump, index) => `${index === stopped ? ':' : 'seq 9 >'} ${source}/${dump}`)
-        return namesWith('problem', await night(commands.join('; ')))
-      }
-      for (const day of ['mon', 'tue']) expect(await problemsWithout(), day).to.deep.equal([])
-      for (const day of ['wed', 'thu', 'fri'])
-        expect(await problemsWithout(1), day).to.deep.equal(['source/pg/16/all.sql'])
-      for (const day of ['sat', 'sun']) expect(await problemsWithout(2), day).to.deep.equal(['source/wiki-*.sql'])
-      expect(await problemsWithout()).to.deep.equal([])
-    })
-
-    it('may be written only occasionally, but must not vanish or be months old', async () => {
-      const dump = at('source/app.sql')
-      const skipping = `true ${dump}`
-      await night(skipping)
-      await night(`echo data >${dump}`)
-      for (const day of ['mon', 'tue', 'wed'])
-        expect(componentOf(await night(skipping), 'source/app.sql'), day).to.include({
-          leftOut: NOT_WRITTEN,
-          isIntended: true,
-        })
-      const problems = async () =>
-        namesWith('problem', await captureFiles(fileService([source], {pre: skipping}), {earlier}))
-      fs.utimesSync(dump, 1e9, 1e9)
-      expect(await problems()).to.deep.equal(['source/app.sql'])
-      fs.rmSync(dump)
-      expect(await problems()).to.deep.equal(['source/app.sql'])
-    })
-
-    it('do not include files that pre only reads, or a dump under its former name', async () => {
-      write('source/db.sqlite3')
-      const preFor = (name: string) => `cd ${source}; cp db.sqlite3 copy.bak; echo data >${name}`
-      for (const name of ['app.sql', 'app.sql']) await night(preFor(name))
-      const {components} = await night(preFor('wiki.sql'))
-      expect(components.map(({name}) => path.basename(name))).to.have.members(['source', 'copy.bak', 'wiki.sql'])
-    })
-
-    it('have a problem if they are empty, also when a script writes them', async () => {
-      const problemAfter = async (command: string) => {
-        fs.writeFileSync(at('dump'), `#!/bin/sh\nto=${source}\n${command} >$to/app.sql.gz\n`, {mode: 0o755})
-        return componentOf(await night(`touch ${source}/lock; ${at('dump')}`), 'source/app.sql.gz')!.problem
-      }
-      expect(await problemAfter('false | gzip')).to.equal('the dump is empty')
-      expect(await problemAfter('seq 9999 | gzip')).to.equal(undefined)
-    })
-
-    it('keep one component name although their file and folder are dated', async () => {
-      for (const day of ['2026-01-01', '2026-01-02']) {
-        const pre = `day=${day}; mkdir ${source}/$day; seq 99 | gzip >"${source}/$day/db-$(echo $day).sql.gz"`
-        const captured = await night(pre)
-        expect(captured.components).to.have.length(2)
-        expect(componentOf(captured, 'source/*/db-*.sql.gz')?.paths).to.deep.equal([
-          `${source}/${day}/db-${day}.sql.gz`,
-        ])
-      }
-    })
-
-    it('are told apart by port numbers, and not confused with rotated logs', async () => {
-      const pre = `cd ${source}; log=a.1; : >pg-5432.sql; seq 9 >pg-5433.sql; seq 9 | gzip >$log.gz; : rm *.gz`
-      const captured = await night(pre)
-      expect(namesWith('name', captured)).to.have.members(['source', 'source/pg-5432.sql', 'source/pg-5433.sql'])
-      expect(namesWith('problem', captured)).to.deep.equal(['source/pg-5432.sql'])
-    })
-
-    it('do not include the dump of a backup made a moment ago', async () => {
-      execFileSync('sh', ['-c', 'seq 9 >db-first.sql; touch -d "10 seconds ago" db-first.sql'], {cwd: source})
-      const pre = `name=second; seq 9 >${source}/db-$name.sql; touch -d "1 second" ${source}/db-$name.sql`
-      const captured = await captureFiles(fileService([source], {pre}))
-      expect(componentOf(captured, 'source/db-*.sql')?.paths).to.deep.equal([at('source/db-second.sql')])
     })
   })
 

@@ -5,6 +5,7 @@ import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
+import type {AvailableUpdate, Sighting} from '../../src/autopilot/settings/update.js'
 import {ProgramInstaller, type Execute} from '../../src/autopilot/updates/installer.js'
 import {FakeClock} from '../helpers/fake-clock.js'
 
@@ -70,8 +71,7 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
       .map((line) => line.replace(/ +/g, ' '))
   }
 
-  /** Installs the updates as the autopilot does; returns their names, or the problem. */
-  async update(): Promise<string> {
+  get installer(): ProgramInstaller {
     const execute: Execute = async (script, args = []) => {
       const words = [script, ...args].map((word) => word.replaceAll('/run/homelab', this.file('run/homelab')))
       return ok(await this.sh(words[0]!, words.slice(1)).catch(() => ''))
@@ -79,8 +79,12 @@ APT::Architecture "amd64"; APT::Sandbox::User "root"; Acquire::Languages "none";
     const clock = Object.assign(new FakeClock(0), {
       sleep: async () => new Promise((resolve) => setTimeout(resolve, 50)),
     })
-    const installer = new ProgramInstaller(execute, {strategy: 'apt'}, 'box', clock as FakeClock, undefined)
-    return (await installer.apply(`r${++this.#runs}`, false)).match(
+    return new ProgramInstaller(execute, {strategy: 'apt'}, 'box', clock as FakeClock, undefined)
+  }
+
+  /** Installs the updates as the autopilot does; returns their names, or the problem. */
+  async update(only?: readonly AvailableUpdate[]): Promise<string> {
+    return (await this.installer.apply(`r${++this.#runs}`, false, only)).match(
       ({updates = [], warnings}) =>
         [...updates.map(({available, name}) => `${name} ${available ?? ''}`.trimEnd()), ...warnings].join(', '),
       ({message}) => message,
@@ -160,6 +164,34 @@ sys.stdin.readline()`,
     const first = await Promise.race([updated, new Promise((resolve) => void setTimeout(resolve, 1000, 'waits'))])
     busy.stdin.end('\n')
     expect([first, await updated]).to.deep.equal(['waits', 'demo 2'])
+  })
+
+  it('install only versions that are old enough, and nothing that needs a newer one', async () => {
+    for (const name of ['app', 'lib', 'tool', 'helper', 'late']) packages.offer(name, 1)
+    await packages.install('app', 'lib', 'tool', 'helper', 'late')
+    await packages.sh('apt-mark auto helper')
+    packages.offer('app', 2, 'Depends: lib (>= 2)')
+    packages.offer('lib', 2)
+    packages.offer('tool', 2, 'Depends: extra, helper, late')
+    for (const name of ['extra', 'helper', 'late']) packages.offer(name, 2)
+    const {installer} = packages
+    const check = async (now: number, sightings: readonly Sighting[]) => {
+      const found = (await installer.available())._unsafeUnwrap()
+      return (await installer.applyAge(found, {now, sightings, minAgeMs: 10, securityMinAgeMs: 0}))._unsafeUnwrap()
+    }
+    const {sightings} = await check(0, [])
+    packages.offer('lib', 3)
+    const {updates} = await check(10, sightings)
+    const waiting = updates.filter(({state}) => state === 'waiting')
+    expect(waiting.map(({name}) => name)).to.have.members(['app', 'lib'])
+
+    // This version appears between the check and the installation.
+    packages.offer('late', 3)
+    await packages.sh('apt-get -q update')
+    await packages.update(updates.filter((update) => !waiting.includes(update)))
+    const installed = ['app 1', 'extra 2', 'helper 2', 'late 2', 'lib 1', 'tool 2']
+    expect(await packages.installed()).to.deep.equal(installed.map((entry) => `ii ${entry}`))
+    expect(await packages.sh('apt-mark showauto')).to.equal('extra\nhelper\n')
   })
 
   it('keep their lists as they are in a preview', async () => {

@@ -119,7 +119,7 @@ describe('services that many people have', () => {
     configure({name: 'proxy', type: 'nginx-proxy-manager', compose: at('npm')})
     // Without a daemon: the project has no containers yet.
     const docker = execFileSync('sh', ['-c', 'command -v docker'], {encoding: 'utf8'}).trim()
-    fs.chmodSync(folder.write('bin/docker', `#!/bin/sh\n[ "$1" = ps ] || exec ${docker} "$@"\n`), 0o755)
+    fs.chmodSync(folder.write('bin/docker', `#!/bin/sh\n[ "$1" != compose ] || exec ${docker} "$@"\n`), 0o755)
     await run('run')
     await run('restore', 'proxy', '--to', at('restored'))
     const restored = path.join(at('restored'), at('npm'))

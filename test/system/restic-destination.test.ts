@@ -348,20 +348,4 @@ describe('restic repositories', () => {
     fs.rmSync(lab.at('nas/restic.password'))
     expect((await (await open()).list({known: []}))._unsafeUnwrapErr().message).to.contain('is missing')
   })
-
-  it('a restore in place overwrites files and links, but nothing outside of its roots', async () => {
-    const repository = lab.create('main')
-    const [cat, link] = [path.join(lab.source, 'cat.jpg'), path.join(lab.source, 'link')]
-    const photo = fs.readFileSync(cat)
-    fs.symlinkSync('cat.jpg', link)
-    const {files} = (await get(repository, await backUp(repository))).snapshot!
-    fs.rmSync(link)
-    fs.symlinkSync('elsewhere', link)
-    lab.write('cat.jpg', 'today')
-    expect((await files!.prepareOverwrite([cat]))._unsafeUnwrapErr().kind).to.equal('refused')
-    const overwrite = await succeeded(files!.prepareOverwrite([lab.source]))
-    expect(fs.readFileSync(cat, 'utf8')).to.equal('today')
-    await succeeded(overwrite())
-    expect([fs.readFileSync(cat).equals(photo), fs.readlinkSync(link)]).to.deep.equal([true, 'cat.jpg'])
-  })
 })

@@ -207,10 +207,10 @@ describe('restic backups through a mirror', () => {
     expect((await failed(store())).message).to.contain('Read error')
   })
 
-  it('an extra file replaces the original, and is fetched every time', async () => {
+  it('a staged file replaces the original, and is fetched every time', async () => {
     const original = path.join(lab.source, 'cat.jpg')
-    fs.writeFileSync(lab.at('dump'), 'consistent')
-    selection = {...selection, excludedPaths: [original], extraFiles: new Map([[lab.at('dump'), original]])}
+    shell(`mkdir -p ../staged${lab.source}; printf consistent >../staged${original}`)
+    selection = {...selection, excludedPaths: [original], staged: {folder: lab.at('staged'), paths: [original]}}
     await backUp()
     expect(await backUp()).to.deep.equal(['cat.jpg'])
     expect(lab.restic(repository, 'dump', 'latest', original)).to.equal('consistent')

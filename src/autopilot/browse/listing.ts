@@ -9,7 +9,7 @@ import type {FileEntry} from '../catalog/records.js'
 import type {BackupPart} from '../catalog/restorer.js'
 import {shortBackupId, type Backup} from '../catalog/selection.js'
 import {openBackup, readFileList} from '../jobs/backups.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin} from '../programs/paths.js'
 import {absoluteName} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {filesInTar} from '../sources/unpack.js'
@@ -51,6 +51,15 @@ export function findPath(
   return listFiles(autopilot, service, backup, {paths, select: withoutChecksum}).andThen((listed) => {
     const found = paths.find((candidate) => listed.some((file) => isWithin(file.path, candidate)))
     if (found === undefined) {
+      const dumped = backup.components?.find(
+        ({database, paths: stored}) => database?.method === 'dump' && stored?.some((part) => paths.includes(part)),
+      )
+      if (dumped !== undefined) {
+        return fail('not-found', `${shortBackupId(backup.id)} has a dump instead of the files of ${dumped.name}`, {
+          hint: `To load it, restore ${service.name} with --in-place and without --path. To get the dump: --path ${dumped.paths?.[0]}`,
+        })
+      }
+
       const base =
         isExact || service.paths.length === 0 ? '' : `A relative path starts in ${service.paths.join(' or ')}. `
       return fail('not-found', `${shortBackupId(backup.id)} has no ${wanted}`, {

@@ -1,4 +1,4 @@
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin} from '../programs/paths.js'
 import type {Async, Payload, PayloadForm} from './payload.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './records.js'
 

@@ -4,10 +4,12 @@ import {type ComponentContext, inspectComponents, withCounts} from './changes/co
 import {FileTable} from './changes/file-table.js'
 import {type FileHistory, inspectFiles, isAboutFiles} from './changes/files.js'
 import {inspectIdentity, inspectSize} from './changes/guests.js'
-import {isWithinAny, volatileTest} from './changes/paths.js'
+import {isWithinAny, parentOf, volatileTest} from './changes/paths.js'
 import {grouping, routineTest} from './changes/routine.js'
+import {inspectRows, pathsJudgedByRows} from './changes/rows.js'
 import {inspectWarnings, type SeenWarning} from './changes/warnings.js'
 import {isOpen, unchanged} from './changes/wording.js'
+import {METADATA_FOLDER} from './metadata.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js'
 
 /** What earlier backups have shown about a service. Plain JSON, stored in the state database. */
@@ -74,7 +76,9 @@ export function inspect(input: InspectionInput): Inspection {
 
   const comparisonWith = comparer(input)
   const latest = previous && comparisonWith(previous)
-  const isVolatile = volatileTest(input.volatile, input.previous?.files ?? files ?? [])
+  const isDeclaredVolatile = volatileTest(input.volatile, input.previous?.files ?? files ?? [])
+  const serverPaths = pathsJudgedByRows(components, input.earlier ?? [])
+  const isVolatile = (path: string) => isDeclaredVolatile(path) || isWithinAny(path, serverPaths) || isDescription(path)
   const isRoutine = routineTest(history.turnovers ?? [], grouping(history.reportedTrees ?? []), latest)
   const wasConfigured = (path: string) =>
     history.configuredPaths === undefined ? configuredPaths.length > 0 : isWithinAny(path, history.configuredPaths)
@@ -97,10 +101,11 @@ export function inspect(input: InspectionInput): Inspection {
       ? inspectSize({...context, now, history, sizeBytes: current.sizeBytes, earlier: input.earlier ?? []})
       : inspectFiles({...context, now, history, componentFindings, isRoutine})
   const guestFindings = files === undefined ? [...inspectIdentity(context), ...openFileFindings(findings)] : []
+  const rowFindings = inspectRows(context, input.earlier ?? [])
   const gap = history.gap ?? {after: previous?.components === undefined ? 0 : previous.time, before: now}
   return {
     components,
-    findings: [...componentFindings, ...contents.findings, ...guestFindings, ...warnings.findings],
+    findings: [...componentFindings, ...contents.findings, ...guestFindings, ...rowFindings, ...warnings.findings],
     history: {...contents.history, warnings: warnings.seen, configuredPaths, gap},
   }
 }
@@ -123,6 +128,10 @@ function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Ho
     comparisons.set(hold.run, comparison)
     return comparison
   }
+}
+
+function isDescription(path: string): boolean {
+  return parentOf(path) === METADATA_FOLDER
 }
 
 function openFileFindings(findings: readonly Finding[]): FindingDraft[] {

@@ -38,6 +38,8 @@ export interface FileTree {
   readonly exclude: readonly string[]
   /** Exact paths to skip, such as the backup folders and the signing key. */
   readonly excludedPaths: readonly string[]
+  /** A folder whose subfolder `METADATA_FOLDER` is stored at the top of the backup. No exclusion applies to it. */
+  readonly stagingFolder?: string
 }
 
 /**
@@ -102,16 +104,22 @@ export interface Snapshot {
   readonly files?: {
     /**
      * Restores files with their full paths below an existing, empty folder.
-     * @param path the only file or directory to restore
+     * @param paths the only files or directories to restore
      */
-    extract(folder: string, path?: string): Async<void>
+    extract(folder: string, paths?: readonly string[]): Async<void>
     /**
-     * Reads the files without changing anything, and returns the step that overwrites the original ones. Fails with `refused` if
-     * some are outside of `roots`.
-     * @param path the only file or directory to restore
+     * Reads and verifies a file or directory, and reports each directory before its contents. `take` is absent if the contents of
+     * a file are not available in this way.
      */
-    prepareOverwrite(roots: readonly string[], path?: string): Async<() => Async<void>>
+    read(path: string, onFile: (entry: SnapshotEntry, take: Take | undefined) => Promise<void>): Async<void>
   }
+}
+
+export interface SnapshotEntry extends TarEntry {
+  /** Equal for all names of a file with hard links, and absent for other files. Distinct files may share it, too. */
+  readonly inode?: string | undefined
+  /** Set if the name is not UTF-8, and its bytes are not available. */
+  readonly hasUnknownName?: boolean
 }
 
 /** A failed read of a replica. */

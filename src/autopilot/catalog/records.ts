@@ -104,6 +104,7 @@ export const FINDING_KINDS = [
   'files-lost',
   'files-corrupted',
   'guest-replaced',
+  'rows-lost',
   'size-dropped',
   'source-warning',
   // Found at a destination.
@@ -113,6 +114,8 @@ export const FINDING_KINDS = [
   'prune-failed',
   'replica-damaged',
   'shared-disk',
+  // Found on a host.
+  'data-uncovered',
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 

@@ -9,6 +9,8 @@ export interface Restorer {
   planRestore(request: RestoreRequest): Async<RestorePlan>
   /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
   restore(request: RestoreRequest, context: RestoreContext): Async<Restored>
+  /** Returns the restore in place that can be undone next. Fails with `not-found`. Absent if restores cannot be undone. */
+  lastRestore?(): Async<UndoableRestore>
   /** Without a sandbox, a restore test restores to a folder and compares the files. */
   readonly sandbox?: Sandbox
   /** Set if the files are the disks of a machine. Comparing them does not prove that it boots, so a restore test says so. */
@@ -24,8 +26,8 @@ export interface RestoreCapabilities {
   readonly hasFiles: boolean
   /** Set if a single file or folder can be restored in place. Otherwise, the restorer must not receive a `part`. */
   readonly partInPlace?: true
-  /** Why a restore in place is never possible, and what to do instead. */
-  readonly notInPlace?: {readonly reason: string; readonly hint: string}
+  /** Set if a complete restore in place starts the service, even if it was not running. */
+  readonly startsService?: true
 }
 
 /** Where a backup is restored. Without `inPlace` and `target`, it becomes a new guest. Recorded runs use these field names. */
@@ -38,6 +40,13 @@ export interface RestoreTarget {
   readonly as?: string
   /** The only file or folder that a restore in place overwrites. */
   readonly part?: BackupPart
+  /** ID of an earlier restore in place. If it is set, that restore is undone, and the backup is not read. */
+  readonly undo?: string
+}
+
+export interface UndoableRestore extends Pick<RestoreTarget, 'part'> {
+  readonly id: string
+  readonly backup: Backup
 }
 
 /** One file or folder, as the file list of a replica describes it. */
@@ -103,6 +112,7 @@ export interface RestoreContext {
 export interface Restored {
   /** What was restored and where, for people. */
   readonly summary: string
+  readonly warnings?: readonly string[]
 }
 
 /** `check-failed` always means that the replica is damaged. */

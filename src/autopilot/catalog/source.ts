@@ -1,5 +1,6 @@
 import type {Failure} from '../../domain/failure.js'
 import type {Component} from '../settings/component.js'
+import type {DatabasePlan} from '../settings/database.js'
 import type {Target} from '../settings/target.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Destination} from './destination.js'
@@ -18,6 +19,8 @@ export interface Capturer {
   readonly survey?: () => Async<Survey>
   /** Returns why the `fileSet` of a capture will not work, if that can be known beforehand. Never fails. */
   whyNoFileSet?(): Promise<string | undefined>
+  /** Lists the databases in the data, and how each would be captured now. Logs in to servers, but changes nothing. */
+  databases?(): Async<readonly DatabasePlan[]>
   /** Runs the hooks, takes dumps and freezes the service, passes the data to `use`, and always cleans up afterwards. */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
 }
@@ -61,9 +64,25 @@ export interface Captured<T> {
 /** Produces the data of one service, and restores it. */
 export interface Source extends Capturer, Restorer {}
 
+/** The data on a host that belongs to no service. */
+export interface UncoveredData {
+  readonly host: string
+  /** Undefined if the host was not searched, or could not be read. */
+  readonly items: readonly UncoveredItem[] | undefined
+}
+
+export interface UncoveredItem {
+  /** `volume paperless_data` */
+  readonly title: string
+  /** The entry for `services:` in the config file that would cover it. */
+  readonly line: string
+}
+
 /** Connects the jobs with the sources and destinations, which they never import. */
 export interface Drivers {
   source(service: ServiceSettings): Source
   /** Fails with `config-invalid` if the settings name no destination that could store the service. */
   destination(target: Target): Async<Destination>
+  /** Searches the hosts of these services for data that no service covers. Never fails. */
+  uncovered?(services: readonly ServiceSettings[]): Promise<readonly UncoveredData[]>
 }

@@ -1,5 +1,5 @@
 import {defined} from '../../domain/defined.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
 import type {Health, HealthState} from '../settings/health.js'
 import type {Outcome} from '../settings/run.js'
@@ -42,6 +42,8 @@ export interface ServiceStatus {
   readonly restoreTest?: Outcome
   readonly restoreTestedAt?: string
   readonly restoreSeconds?: number
+  /** Set if that test passed without starting the service or without checking one of its databases. */
+  readonly restoreTestPartial?: true
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
@@ -99,8 +101,10 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const tested = newestStep(state, name, 'restore-test', 'drill')
+    const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
 
     const problems = [
+      interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
       stepProblem(failedStep(state, service)),
       backup === 'damaged' || backup === 'unverified' ? stored.reason : undefined,
@@ -136,6 +140,7 @@ export function serviceStatus(
         restoreTest: tested?.outcome,
         restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
         restoreSeconds: tested?.outcome === 'ok' ? Number(tested.result?.['seconds']) : undefined,
+        restoreTestPartial: isPartial ? (true as const) : undefined,
         health: health?.state,
         checkedAt: health && iso(health.checkedAt),
         guest: service.guestName,
@@ -148,6 +153,12 @@ export function serviceStatus(
 
 export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
   return state !== 'ok'
+}
+
+/** Returns the state of a backup for people. A backup can be intact and recent, and still lack a usable database. */
+export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatus): string {
+  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
+  return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
 /** Returns the open findings that the status of a service lists, including those about its destinations. */
@@ -191,6 +202,13 @@ export function failedStep(state: AutopilotState, {isGone, name}: ServiceSetting
     (step) =>
       step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
   )
+}
+
+/** Such a restore has left the service stopped or half restored, and blocks its backups. */
+function interruptedRestore(state: AutopilotState, name: string): string | undefined {
+  const step = state.openRestores(name).find(({result}) => result?.['inPlace'] === true)
+  if (step === undefined || state.busy().has(name)) return undefined
+  return `its restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
 
 function stepProblem(step: ServiceStep | undefined): string | undefined {

@@ -1,5 +1,5 @@
-import {containerProblems} from '../programs/compose-project.js'
-import {containersOf, readProject} from '../programs/compose.js'
+import {readApplication, type Application} from '../programs/docker/application.js'
+import {containerProblems, problemsWithoutProject, type ContainerProblem} from '../programs/docker/compose-project.js'
 import type {RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from '../settings/health-check.js'
 import {problemOf} from './command.js'
@@ -8,6 +8,7 @@ import type {CheckKind} from './kind.js'
 interface ComposeCheck extends HealthCheck {
   /** Folder or file of the Compose project. */
   readonly path: string
+  readonly project?: string
   readonly host?: RemoteHost
 }
 
@@ -17,13 +18,22 @@ export const compose: CheckKind = {
   description: 'The health check passes if all containers of a Compose project are running and none is unhealthy.',
   usesPrograms: true,
   targetOf: ({path}: ComposeCheck) => path,
-  async find(check: ComposeCheck, {programs}) {
-    const project = await readProject(check, programs)
-    if (project.isErr()) return problemOf(project.error)
-    const containers = await containersOf(project.value, programs)
-    if (containers.isErr()) return problemOf(containers.error)
-    const problems = containerProblems(project.value.services, containers.value)
-    const lasting = problems.filter(({state}) => state !== 'starting').map(({text}) => text)
-    return lasting.length === 0 ? undefined : lasting.join(', ')
+  async find({host, path, project}: ComposeCheck, {programs}) {
+    const application = await readApplication({compose: path, host, project}, programs)
+    if (application.isErr()) return problemOf(application.error)
+    const lasting = problemsOf(application.value).filter(({state}) => state !== 'starting')
+    return lasting.length === 0 ? undefined : lasting.map(({text}) => text).join(', ')
   },
+}
+
+function problemsOf({containers, project}: Application): ContainerProblem[] {
+  const own = containers.filter(({service}) => service !== undefined)
+  // The container that created the siblings also stops them as it likes, so only those that should be running are checked.
+  const siblings = containers.filter(
+    ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
+  )
+  return [
+    ...(project === undefined ? problemsWithoutProject(own) : containerProblems(project.services, own)),
+    ...(siblings.length === 0 ? [] : problemsWithoutProject(siblings)),
+  ]
 }

@@ -13,7 +13,16 @@ export const docker: CheckKind = {
   otherTypes: [],
   settings,
   read: ({container, host}: CheckWith<typeof settings>, service) => ({
-    ...{type: command.type, command: ['docker', 'inspect', `--format=${STATE}`, '--', container]},
-    ...{outputs: ['running', 'running starting', 'running healthy'], ...service.hostOf(host)},
+    ...containerCheck(container),
+    ...service.hostOf(host),
   }),
+}
+
+/** Returns the command check that passes while a container is running and is not unhealthy. */
+export function containerCheck(container: string) {
+  return {
+    type: command.type,
+    command: ['docker', 'inspect', `--format=${STATE}`, '--', container],
+    outputs: ['running', 'running starting', 'running healthy'],
+  }
 }

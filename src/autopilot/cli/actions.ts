@@ -11,13 +11,13 @@ import {BackupRuns} from '../jobs/backup.js'
 import {acknowledge, findingToAcknowledge} from '../jobs/findings.js'
 import type {Action} from '../dashboard/site.js'
 import {RestoreTests} from '../restore-tests/runs.js'
-import {RollbackRuns} from '../runs/rollbacks.js'
+import {RollbackRuns} from '../update-runs/rollbacks.js'
 import {kindOf} from '../services/list.js'
 import {Updaters} from '../services/updaters.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {isInstallable, updatesText} from '../updates/found.js'
+import {previewUpdate} from '../update-runs/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
-import {backupPreviewText, rollbackText, testPreviewText} from './run-words.js'
+import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './run-words.js'
 
 /** Starts what the actions plan. */
 interface Engine extends Omit<RestoreEngine, 'command'> {
@@ -60,10 +60,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     ...run(change, [change], async ({name}) => ok(`would ${change} ${name}`)),
   })
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
-    fits(service) {
-      if (!service.backup && service.isGone !== true) return false
-      return !inPlace || installed.drivers.source(service).capabilities.notInPlace === undefined
-    },
+    fits: (service) => service.backup || service.isGone === true,
     plan: async (service, chosen) => planRestore(installed.anew(), {...engine, command}, service, {...chosen, inPlace}),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
@@ -87,11 +84,9 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     update: {
       label: 'Update',
       fits: isUpdated,
-      ...run('update', ['update'], async ({name}, {state}) => {
-        const known = (state.updates().get(name) ?? []).filter((update) => isInstallable(update))
-        const last = known.length === 0 ? 'The last look found none' : `The last look found ${updatesText(known)}`
-        return ok(`would install the updates of ${name}, and undo them if it does not work afterwards\n${last}`)
-      }),
+      ...run('update', ['update'], async (service, autopilot) =>
+        (await previewUpdate(autopilot, service)).map((preview) => updatePreviewText(preview)),
+      ),
     },
     rollback: {
       label: 'Roll back',
@@ -101,7 +96,10 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         const found = updater.isErr()
           ? err(updater.error)
           : await autopilot.part(RollbackRuns).find(service, updater.value)
-        return found.map((wayBack) => `${rollbackText(service.name, wayBack)}. What it has stored since then is lost`)
+        return found.map((point) => {
+          const loss = hasOnlyImages(service.name, point.id) ? '' : '. What it has stored since then is lost'
+          return `Return ${rollbackText(service.name, point)}${loss}`
+        })
       }),
     },
     restore: {label: 'Restore a copy', ...restore(false)},

@@ -11,8 +11,10 @@ import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
 import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
 import type {Async} from '../catalog/payload.js'
+import type {Restored} from '../catalog/restorer.js'
 import {doubtsAbout, type Backup} from '../catalog/selection.js'
 import {chooseBackup, copiesOf} from '../jobs/backups.js'
+import {RestoreRuns, type RestoreOrder} from '../jobs/restore.js'
 import {Transfers} from '../runs/transfers.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {isReplicaAtFault} from '../sources/unpack.js'
@@ -34,6 +36,11 @@ export const backupFlags = {
     'PLACE',
   ),
 }
+
+export const undoFlag = Flags.boolean({
+  description: 'Undo the last restore in place of files, by putting back the files that it moved aside.',
+  exclusive: ['as', 'backup', 'before', 'from', 'path', 'to'],
+})
 
 export interface BackupFlags {
   readonly backup?: string | undefined
@@ -150,4 +157,48 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
     progress: `restore ${wanted}`,
     nameKey: 'target',
   })
+}
+
+/** Performs a restore that `RestoreRuns.preview` has accepted, and prints the warnings that its plan has not `shown`. */
+export function performRestore(
+  {autopilot, command, service}: RestoreCommand,
+  order: RestoreOrder,
+  shown: readonly string[] = [],
+): Async<Restored> {
+  return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
+    // The warnings about a guest were shown with its plan.
+    const isFiles = autopilot.drivers.source(service).capabilities.toFolder
+    const added = (restored.warnings ?? []).filter((warning) => !shown.includes(warning))
+    if (isFiles) for (const warning of added) await command.warning(warning)
+    return restored
+  })
+}
+
+/** Undoes the last restore in place of a service, after asking for confirmation. */
+export async function undoRestore(context: RestoreCommand): Promise<object> {
+  const {autopilot, command, flags, service} = context
+  const source = autopilot.drivers.source(service)
+  if (source.lastRestore === undefined)
+    return command.fail('not-supported', `cannot undo a restore of ${service.name}: it is a guest or a plugin`)
+  const {backup, id, part} = await command.unwrap(source.lastRestore())
+  const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
+  const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
+  let summary = ''
+  const apply = (): Async<object> =>
+    performRestore(context, order).map(({summary: text, ...result}) => {
+      summary = text
+      return result
+    })
+  return carryOut(
+    command,
+    makePlan({preview: plan.preview, warnings: plan.warnings, destructive: true, apply}),
+    flags,
+    {
+      planned: () => plan.text,
+      done: () => summary,
+      progress: `undo ${id}`,
+      nameKey: 'target',
+      ...defined({question: plan.confirmation?.question}),
+    },
+  )
 }

@@ -214,7 +214,10 @@ export abstract class AutopilotCommand extends BaseCommand {
       this.signal,
       false,
       settings.programMs,
-    ).withSimulation(simulation)
+      undefined,
+      simulation,
+      {folder: await this.stateFolder(settings), results: new Map()},
+    )
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
     const catalog = new Catalog(database, settings.file, () => timing.now())
@@ -230,6 +233,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       drivers: BuiltInDrivers,
       ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
+      stateFolder: await this.stateFolder(settings),
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
       onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),

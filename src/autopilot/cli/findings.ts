@@ -1,4 +1,5 @@
 import {failure} from '../../domain/failure.js'
+import type {UncoveredData} from '../catalog/source.js'
 import type {FindingStatus, ServiceStatus} from '../catalog/status.js'
 import type {ServiceResult} from '../jobs/backup.js'
 import {lackOfSpace, type DestinationForecast} from '../jobs/forecast.js'
@@ -41,6 +42,17 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
     return {ok: false as const, target: result.target, error}
   })
   return {run, results: judged}
+}
+
+/** Warns of the data that no service covers, with the lines that add it to the config file. */
+export async function reportUncovered(
+  command: {warning(text: string): Promise<void>},
+  hosts: readonly UncoveredData[],
+): Promise<void> {
+  for (const {host, items = []} of hosts) {
+    for (const {line, title} of items)
+      await command.warning(`no service backs up ${title} on ${host}. Add this below services: ${line}`)
+  }
 }
 
 /** Warns of the folders in which the backups will not fit, and returns a line for each of the others. */

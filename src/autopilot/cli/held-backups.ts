@@ -2,7 +2,7 @@ import {asTime} from '../../cli/output/human.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Finding} from '../catalog/records.js'
-import {isNewer, type Backup} from '../catalog/selection.js'
+import {isNewer, shortBackupId, type Backup} from '../catalog/selection.js'
 import {heldBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
@@ -26,4 +26,9 @@ export function heldWarning({backup, finding}: Held): string {
 
 export function datedId({id, time}: Backup): string {
   return `${id} (${asTime(new Date(time).toISOString())})`
+}
+
+/** Adds the date of a restic snapshot to the plan of a restore. The IDs of other backups contain their date. */
+export function withDate(plan: string, {id, time}: Backup): string {
+  return shortBackupId(id) === id ? plan : `${plan}\nthe backup is from ${asTime(new Date(time).toISOString())}`
 }

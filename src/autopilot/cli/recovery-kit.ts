@@ -157,13 +157,15 @@ function quoted(value: string): string {
 
 /** Returns the keys of a service that matter for a restore. */
 function fileOfService(service: ServiceSettings): object {
-  const {compose, domain, host, name, paths, plugin, restorePaths, storage, type, vmid} = service
+  const {compose, container, domain, host, name, paths, plugin, project, restorePaths, storage, type, vmid} = service
   return defined({
     name,
     type,
     vmid,
     storage,
     compose,
+    project,
+    container,
     domain,
     plugin: plugin?.name,
     host: host && (host.port === undefined ? host.destination : `${host.destination}:${host.port}`),

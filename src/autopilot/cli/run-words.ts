@@ -1,4 +1,5 @@
 import {asTime} from '../../cli/output/human.js'
+import {formatDuration} from '../../domain/time/duration.js'
 import {formatSize} from '../../domain/text/size.js'
 import {quoted} from '../catalog/changes/wording.js'
 import {shortBackupId} from '../catalog/selection.js'
@@ -6,12 +7,14 @@ import type {BackupPreview, ServiceResult} from '../jobs/backup.js'
 import type {CopyResult} from '../jobs/replicate.js'
 import {upgradedText, type UpgradedNode} from '../nodes/runs.js'
 import type {Restored, TestGuest} from '../catalog/restorer.js'
+import {keptImages} from '../programs/docker/compose-project.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../restore-tests/runs.js'
 import type {PowerResult} from '../runs/power.js'
-import type {Rollback} from '../runs/rollbacks.js'
-import type {UpdateResult} from '../runs/updates.js'
-import type {WayBack} from '../settings/update.js'
-import {updatesText} from '../updates/found.js'
+import type {Rollback} from '../update-runs/rollbacks.js'
+import type {UpdateResult} from '../update-runs/updates.js'
+import type {UpdatePreview} from '../update-runs/preview.js'
+import type {AvailableUpdate, RollbackPoint} from '../settings/update.js'
+import {isInstallable, updatesText} from '../updates/found.js'
 import {leftOutText} from '../settings/component.js'
 import {findingLines} from './findings.js'
 import type {RunWords} from './command.js'
@@ -43,18 +46,20 @@ export const COPIES: RunWords<CopyResult> = {
 
 export const UPDATES: RunWords<UpdateResult> = {
   title: 'update services',
-  done({service, updates, warnings = [], wayBack}) {
+  done({backup, service, updates, waiting = [], warnings = [], wayBack}) {
+    const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
     const undo = wayBack === undefined ? '' : `\n  to undo it: homelab autopilot rollback ${service}`
-    const nothing = warnings.length === 0 ? 'up to date' : 'nothing installed'
-    const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${undo}`}`
-    return withWarnings(text, warnings)
+    const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
+    const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${saved}${undo}`}`
+    return withWarnings([text, ...waitingLines(waiting)].join('\n  '), warnings)
   },
   nothing: 'nothing to update',
 }
 
 export const ROLLBACKS: RunWords<Rollback> = {
   title: 'roll back services',
-  done: ({service, time}) => `${service}: rolled back to its state of ${asTime(time)}`,
+  done: ({restored, service, time, wayBack}) =>
+    `${service}: rolled back to its ${hasOnlyImages(service, wayBack) ? 'images' : 'state'} of ${asTime(time)}${restored ? `\n${restored.summary}` : ''}`,
   nothing: 'nothing to roll back',
 }
 
@@ -96,8 +101,41 @@ export function testPreviewText({backup, place, service}: TestPreview): string {
   return `would test the restore of ${service} from ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`}`
 }
 
-export function rollbackText(service: string, {time}: WayBack): string {
-  return `Return ${service} to its state of ${asTime(new Date(time).toISOString())}`
+/** Describes a planned update for `update --dry-run`. */
+export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, updates}: UpdatePreview): string {
+  const age = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
+  const lines = [`would install the updates of ${service}${age}, and undo them if it does not work afterwards`]
+  if (backupTo === false)
+    lines.push('would not back it up first (backup: false), so a rollback could not restore its data')
+  else if (backupTo !== undefined)
+    lines.push(`would back it up to ${backupTo} first, and restore that backup if the old images fail too`)
+  if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
+  const ready = updates.filter((update) => isInstallable(update))
+  if (ready.length > 0) lines.push(`the last check found ${updatesText(ready)}`)
+  return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
+}
+
+/** Returns one line for each time until which updates wait. */
+function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
+  const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>
+    waitingUntil === undefined ? `waiting (${reason})` : `waiting until ${asTime(waitingUntil)}`
+  const titles = new Set(waiting.map((update) => titleOf(update)))
+  return [...titles]
+    .sort()
+    .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
+}
+
+/** Describes a rollback without a leading verb, e.g. `dns to its state of …`. */
+export function rollbackText(service: string, {id, time}: RollbackPoint): string {
+  const date = asTime(new Date(time).toISOString())
+  return hasOnlyImages(service, id)
+    ? `${service} to its images of ${date}, and keep its data`
+    : `${service} to its state of ${date}`
+}
+
+/** True if a rollback point consists of Docker images, so that a rollback leaves the data as it is. */
+export function hasOnlyImages(service: string, rollbackPoint: string): boolean {
+  return rollbackPoint.startsWith(`${keptImages(service)}/`)
 }
 
 function withWarnings(text: string, warnings: readonly string[]): string {

@@ -169,9 +169,16 @@ function monitoringOf(monitoring: MonitoringSettings): object {
   }
 }
 
-function updatesOf({keepMs, mode, schedule, windowMs, ...rest}: UpdateSchedule): object {
+function updatesOf({keepMs, minAgeMs, mode, schedule, securityMinAgeMs, windowMs, ...rest}: UpdateSchedule): object {
   assertComplete(rest)
-  return {mode, schedule, window: time(windowMs), keep_snapshot: time(keepMs)}
+  return {mode, schedule, window: time(windowMs), keep_snapshot: time(keepMs), ...minAgesOf(minAgeMs, securityMinAgeMs)}
+}
+
+function minAgesOf(minAgeMs: number | undefined, securityMinAgeMs: number | undefined): object {
+  return {
+    min_age: minAgeMs === undefined ? undefined : time(minAgeMs),
+    security_min_age: securityMinAgeMs === undefined ? undefined : time(securityMinAgeMs),
+  }
 }
 
 function channelOf({name, on, plugin, type}: Channel): object {
@@ -195,9 +202,13 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
   // `guestName` and `isGone` come from the cluster, not from the config file.
   const {
+    consistency,
+    databases,
     guestName: _name,
     isGone: _isGone,
+    container,
     maxAgeMs,
+    project,
     restorePaths,
     restoreTest,
     sqlite,
@@ -218,6 +229,8 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     max_age: maxAgeMs && time(maxAgeMs),
     host: host && destinationOf(host),
     compose,
+    project,
+    container,
     domain,
     unit,
     plugin: plugin?.name,
@@ -225,6 +238,8 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     exclude,
     volatile,
     sqlite,
+    databases: databases?.map(({engine, path, server}) => ({engine, path, server})),
+    consistency,
     pre: hidden(pre),
     post: hidden(post),
     command_timeout: commandMs && time(commandMs),
@@ -240,14 +255,17 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
 }
 
 function updateOf(update: UpdateSettings): object {
-  const {host, restart, snapshot, strategy} = update
+  const {backup, host, minAgeMs, restart, securityMinAgeMs, snapshot, strategy} = update
   return {
     strategy,
     ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
+    ...(strategy === 'helper-script' && {check: update.check?.[0]}),
     ...(strategy === 'plugin' && {plugin: update.plugin.name}),
     host: host && destinationOf(host),
     snapshot,
     restart,
+    backup,
+    ...minAgesOf(minAgeMs, securityMinAgeMs),
   }
 }
 

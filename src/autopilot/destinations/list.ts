@@ -3,8 +3,9 @@ import {failAsync} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Destination} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
-import type {Drivers, Source} from '../catalog/source.js'
+import type {Drivers, Source, UncoveredData} from '../catalog/source.js'
 import {kindOf} from '../services/list.js'
+import {uncoveredData} from '../services/uncovered.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {sharedDestination, targetsBefore, type Target} from '../settings/target.js'
 import {isSameAddress} from '../state/backup-folder.js'
@@ -30,6 +31,10 @@ export class BuiltInDrivers implements Drivers {
     return failAsync('config-invalid', 'no folder chosen for backups of files', {
       hint: `Set backup.root in ${this.autopilot.settings.file}, e.g. /mnt/backups`,
     })
+  }
+
+  uncovered(services: readonly ServiceSettings[]): Promise<readonly UncoveredData[]> {
+    return uncoveredData(this.autopilot.settings.services, this.autopilot.programs, services)
   }
 
   private open(kind: DestinationKind, target: Target): Async<Destination> {

@@ -11,6 +11,16 @@ const componentSchema = z.object({
   paths: z.optional(z.array(z.string())),
   identity: text,
   mayBeEmpty: flag,
+  database: z.optional(
+    z.object({
+      engine: z.string(),
+      method: z.string(),
+      tables: z.optional(z.int()),
+      filledTables: z.optional(z.int()),
+      rows: z.optional(z.int()),
+    }),
+  ),
+  dump: z.optional(z.object({writes: z.int(), streak: z.int(), modifiedAt: z.optional(z.number()), format: text})),
   leftOut: text,
   isIntended: flag,
   problem: text,

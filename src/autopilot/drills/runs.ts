@@ -4,7 +4,7 @@ import {drillReport, isManual, stepNames, type Drill, type DrillReport} from '..
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Step} from '../state/state.js'
-import {NOT_BOOTED, RestoreTests, type RestoreTestResult} from '../restore-tests/runs.js'
+import {limitOf, RestoreTests, type RestoreTestResult} from '../restore-tests/runs.js'
 import {failureText, Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
 
 export interface DrillOptions extends RunOptions {
@@ -98,7 +98,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
       return fail('not-found', `service ${name} is not in ${this.autopilot.settings.file} any more`)
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
       ...tested,
-      ...(tested.booted === false && {finding: NOT_BOOTED}),
+      ...defined({finding: limitOf(tested)}),
       drill,
     }))
   }

@@ -101,12 +101,66 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     })
   }
 
+  for (const [index, database] of listOf(service['databases']).entries())
+    findings.push(...checkDatabase(fieldsOf(database), service, [...at, 'databases', index]))
+
   const update = fieldsOf(service['update'])
   if (update['strategy'] === 'script' && !('command' in update))
     findings.push({path: [...at, 'update', 'command'], message: 'is missing', remedy: 'add the program that updates'})
+  if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
+    const remedy = 'use type: lxc, or strategy: script'
+    findings.push({path: [...at, 'update', 'strategy'], message: 'helper-script needs a Proxmox container', remedy})
+  }
+
   if (update['strategy'] === 'compose' && kind !== compose) {
     const remedy = 'use type: docker with the folder of the project'
     findings.push({path: [...at, 'update', 'strategy'], message: 'compose needs a Compose project', remedy})
+  }
+
+  if (kind === compose && 'container' in service) findings.push(...checkContainer(service, at))
+
+  return findings
+}
+
+function checkDatabase(database: Fields, service: Fields, at: readonly PropertyKey[]): Finding[] {
+  const {engine} = database
+  const hasDump = engine === 'postgresql' || engine === 'mysql'
+  const isRemote = hasDump && 'server' in database
+  const login = hasDump ? ['user', 'password'] : []
+  const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : ['engine', 'path']
+  const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password']
+    .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
+    .map((key): Finding => ({
+      path: [...at, key],
+      message: `cannot be used ${hasDump ? `${isRemote ? 'with' : 'without'} server` : `with engine: ${String(engine)}`}`,
+      remedy: 'remove it',
+    }))
+  if (!isRemote && !('path' in database))
+    findings.push({
+      path: [...at, 'path'],
+      message: 'is missing',
+      remedy: `add the path of the data${hasDump ? ', or server' : ''}`,
+    })
+  if ((engine === 'mongodb' || engine === 'other') && !('consistency' in service))
+    findings.push({
+      path: [...at, 'engine'],
+      message: `${engine} has no dump`,
+      remedy: 'add consistency: pause to the service',
+    })
+  return findings
+}
+
+/** Finds the settings that need a Compose project in a service for a single container. */
+function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] {
+  const findings: Finding[] = ['compose', 'project']
+    .filter((key) => key in service)
+    .map((key) => ({path: [...at, key], message: 'cannot be used with container', remedy: 'keep one of the two'}))
+  if (fieldsOf(service['update'])['strategy'] === 'compose') {
+    findings.push({
+      path: [...at, 'update', 'strategy'],
+      message: 'compose cannot update a container that was started with docker run',
+      remedy: 'move the container to a Compose project, or use strategy: script',
+    })
   }
 
   return findings

@@ -68,9 +68,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
           set('except', except.length === 0 ? undefined : except, '[scratch]'),
         ]),
     'services:',
-    ...services
-      .filter(({packages, storage: own}) => own !== undefined || packages !== undefined)
-      .map((service) => `  - ${guestLine(service)}`),
+    ...services.flatMap((service) => guestLines(service)),
     ...hostedLines(hosted, new Set(services.map(({name}) => name))).map((line) => `  - ${line}`),
     '  #- {name: pve1-config, type: host, host: root@pve1}',
     '  #- {name: photos, type: generic, backup_paths: [/srv/photos]}  # needs backup.root, too',
@@ -84,8 +82,19 @@ const BACKEND_REMARKS = {
 } as const
 const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", repository_password_file: ~/.homelab-copies}]'
 
+const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
+
+/** Lists a guest only if it needs settings of its own. `helper-script` is never more than an example. */
+function guestLines(service: AutopilotDraft['services'][number]): string[] {
+  const {hasHelperScript, name, packages, storage, type, vmid} = service
+  if (storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
+  const example = inline({name, type, vmid, update: {strategy: 'helper-script'}})
+  return hasHelperScript ? [`  #- ${example}  # ${HELPER_SCRIPT_WARNING}`] : []
+}
+
 /** Returns a guest as a service in the autopilot file. */
 export function guestLine({
+  hasHelperScript,
   name,
   packages,
   sameNode,
@@ -102,18 +111,24 @@ export function guestLine({
     ...(stopped === true && {health_checks: []}),
     ...(packages && {update: {strategy: packages}}),
   }
-  return `${inline(fields)}${sameNode === true ? '  # on its own node' : ''}`
+  const remarks = [
+    ...(sameNode ? ['on its own node'] : []),
+    ...(hasHelperScript
+      ? [`update: {strategy: helper-script} updates its application, and ${HELPER_SCRIPT_WARNING}`]
+      : []),
+  ]
+  return remarks.length === 0 ? inline(fields) : `${inline(fields)}  # ${remarks.join('; ')}`
 }
 
 /** Returns services on hosts as they are in the file. Names that are taken get a number, and invalid characters are replaced. */
 export function hostedLines(hosted: readonly FoundService[], taken: Set<string>): string[] {
-  return hosted.map(({host, name, nameSetting, settings, type}) => {
+  return hosted.map(({consistency, host, name, nameSetting, options, settings, type}) => {
     const plain = validName(name, type)
     let unique = plain
     for (let count = 2; taken.has(unique); count++) unique = `${plain}-${count}`
     taken.add(unique)
     const own = nameSetting !== undefined && unique !== name && {[nameSetting]: name}
-    return inline({name: unique, type, ...defined({host}), ...settings, ...own})
+    return inline({name: unique, type, ...defined({host}), ...settings, ...own, ...options, ...defined({consistency})})
   })
 }
 

@@ -408,13 +408,13 @@ const serviceRestoreTesting = z.strictObject({
 
 const update = z.strictObject({
   strategy: described(
-    z.enum([...PACKAGE_MANAGERS, 'compose', 'script', 'plugin']),
-    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `script` runs `command`, and `plugin` calls a plugin.',
+    z.enum([...PACKAGE_MANAGERS, 'compose', 'helper-script', 'script', 'plugin']),
+    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `helper-script` runs the `update` command of a container from the Proxmox community scripts, which downloads a script from the internet and runs it as root, `script` runs `command`, and `plugin` calls a plugin.',
   ),
   command: optional(words, 'Command that installs the update. The update strategy `script` requires `command`.'),
   check: optional(
     words,
-    'Command that prints one line per available update. This command is used only with the update strategy `script`.',
+    'Command that prints one line per available update. This command is used only with the update strategies `script` and `helper-script`.',
   ),
   undo: optional(
     words,
@@ -432,6 +432,12 @@ const update = z.strictObject({
     true,
   ),
   restart: optional(z.boolean(), 'Reboot the guest if the installed updates require a reboot.', false),
+  backup: optional(
+    z.boolean(),
+    'Back up a Compose project just before the update. Without that backup, a rollback cannot restore data that the new version has migrated. Default: `true`.',
+  ),
+  min_age: optional(duration, 'Replaces `updates.min_age` for this service. Use `0s` to install updates at once.'),
+  security_min_age: optional(duration, 'Replaces `updates.security_min_age` for this service.'),
 })
 
 const updates = z.strictObject({
@@ -450,6 +456,16 @@ const updates = z.strictObject({
     duration,
     'Time to keep the pre-update snapshot after a successful update. `homelab autopilot rollback` needs the snapshot taken before the update.',
     '24h',
+  ),
+  min_age: optional(
+    duration,
+    'Install only versions that the autopilot first saw at least this long ago, for example `3d`. Newer versions wait.',
+    '0s',
+  ),
+  security_min_age: optional(
+    duration,
+    'Minimum age of the security updates of `apt` and `dnf`, up to `min_age`. By default, security updates do not wait.',
+    '0s',
   ),
 })
 

@@ -29,6 +29,8 @@ import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
 import {pluginOf} from './plugins.js'
 import type {RawAutopilot, RawBackup, RawChannel, RawCommon, RawHealthCheck, RawService, RawUpdate} from './schema.js'
 import {secretCommandEnvironment} from '../programs/environment.js'
+import type {RawDatabase} from '../services/paths.js'
+import type {DeclaredDatabase} from '../settings/database.js'
 import {secretOf, type Reading} from './reading.js'
 import {hostOf, type RemoteHost} from '../programs/program.js'
 import {secretsOf, type Plugin} from '../programs/plugin.js'
@@ -87,6 +89,8 @@ export function autopilotSettings(
       schedule: updates?.schedule ?? DEFAULT_UPDATE_SCHEDULE,
       windowMs: msOf(updates?.window, 2 * HOUR_MS),
       keepMs: msOf(updates?.keep_snapshot, 24 * HOUR_MS),
+      minAgeMs: msOf(updates?.min_age, 0),
+      securityMinAgeMs: msOf(updates?.security_min_age, 0),
     },
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
     cooldownMs: msOf(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
@@ -167,13 +171,21 @@ function withoutEffect(raw: RawCommon): string[] {
   })
 }
 
-/** Settings of updates that only one strategy has. */
-const OWN_SETTINGS = {script: ['command', 'check', 'undo'], plugin: ['plugin', 'options', 'timeout']} as const
+/** The update settings that only some strategies use, with these strategies. */
+const OWN_SETTINGS: readonly (readonly [string, readonly unknown[]])[] = [
+  ['command', ['script']],
+  ['check', ['script', 'helper-script']],
+  ['undo', ['script']],
+  ['plugin', ['plugin']],
+  ['options', ['plugin']],
+  ['timeout', ['plugin']],
+  ['backup', ['compose']],
+]
 
 function withoutEffectIn({name, type, ...service}: RawService): string[] {
   const update = service.update as Readonly<Record<string, unknown>> | undefined
-  const foreign = Object.entries(OWN_SETTINGS).flatMap(([strategy, keys]) =>
-    update === undefined || update['strategy'] === strategy ? [] : keys.filter((key) => update[key] !== undefined),
+  const foreign = OWN_SETTINGS.flatMap(([key, strategies]) =>
+    update?.[key] === undefined || strategies.includes(update['strategy']) ? [] : key,
   )
   return [
     ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
@@ -273,6 +285,12 @@ function ownPlugin(raw: RawService, reading: Reading): Plugin | undefined {
   return raw['plugin'] === undefined ? undefined : pluginOf(raw as Readonly<Record<string, unknown>>, reading)
 }
 
+function databaseOf(raw: RawDatabase, reading: Reading): DeclaredDatabase {
+  const {database, engine, image, path, port, server, user} = raw
+  const password = secretOf(raw, 'password', reading)
+  return {engine, ...defined({path: path && trimmed(path), server, port, user, password, database, image})}
+}
+
 function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Reading): ServiceSettings {
   const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
   const test = raw.restore_testing
@@ -284,6 +302,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     paths: paths.map((folder) => trimmed(folder)),
     ...kindOf(raw).read?.(raw),
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
+    ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: msOf(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
     // With the slash, a folder would have to be opened, which is often not allowed, e.g. for lost+found.
@@ -348,9 +367,18 @@ function trimmed(text: string): string {
   return path.posix.resolve(text)
 }
 
+function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
+  return {
+    ...(age !== undefined && {minAgeMs: msOf(age, 0)}),
+    ...(securityAge !== undefined && {securityMinAgeMs: msOf(securityAge, 0)}),
+  }
+}
+
 function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: Reading): UpdateSettings {
   const {check, command = [], host, restart = false, snapshot = true, strategy, undo} = raw
-  const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)})}
+  const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)}), ...minAgesOf(raw)}
+  if (strategy === 'compose') return {...common, strategy, ...(raw.backup === false && {backup: false})}
+  if (strategy === 'helper-script') return {...common, strategy, ...defined({check: optionalWords(check)})}
   if (strategy === 'plugin') return {...common, strategy, plugin: pluginOf(raw, reading, own)}
   return strategy === 'script'
     ? {

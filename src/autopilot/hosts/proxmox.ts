@@ -19,6 +19,8 @@ interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'
   readonly stopped?: true
   /** Package manager of a container; only if it was asked for. */
   readonly packages?: PackageManager
+  /** Set if a container has the tag of the Proxmox community scripts. Other users can set tags, so this is only a suggestion. */
+  readonly hasHelperScript?: true
 }
 
 export interface AutopilotDraft {
@@ -35,6 +37,7 @@ export interface GuestChanges {
 }
 
 const READS = 8
+const HELPER_SCRIPT_TAG = 'community-script'
 /** The package managers of containers by their `ostype`. */
 const PACKAGES_OF = dictionary<PackageManager>({
   ...{debian: 'apt', devuan: 'apt', ubuntu: 'apt', centos: 'dnf', fedora: 'dnf', alpine: 'apk'},
@@ -135,6 +138,7 @@ export function draftOf(
         ...defined({storage: other}),
         ...(isSameNode && {sameNode: true as const}),
         ...(status === 'stopped' && {stopped: true as const}),
+        ...(type === 'lxc' && guest.tags.includes(HELPER_SCRIPT_TAG) && {hasHelperScript: true as const}),
       }
     })
   return {...defined({storage: best}), services}

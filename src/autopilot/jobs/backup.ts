@@ -22,6 +22,7 @@ import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from '
 import {sharingFiles} from './overlap.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
+import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
   /** Acknowledges what was already reported for these services, and empty paths in a first backup. No check is skipped. */
@@ -116,6 +117,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(autopilot, value, maintenance)
     })
+    await reviewUncovered(autopilot, services)
     const hasFirstBackup = added.some(({name}) => autopilot.catalog.hasReplicas(name))
     const forecasts = await reviewSpace(autopilot, hasFirstBackup)
     if (hasFirstBackup) options.onForecast?.(forecasts)

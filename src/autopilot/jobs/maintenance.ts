@@ -11,6 +11,7 @@ import {targetsOf, type Target} from '../settings/target.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
 import {scrubTarget} from './scrub.js'
+import {updateHolds} from './update-holds.js'
 
 /** A target that has just received a replica. */
 export interface Updated {
@@ -106,9 +107,9 @@ export function expiredAt(
   if (!destination.prune) return []
   const managed = catalog.replicas(target).filter(({receipt}) => isManaged(autopilot, receipt))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
-  return expiredReplicas([...planned, ...managed], {...rules, holds: catalog.holds(service.name)}).map(
-    ({receipt}) => receipt,
-  )
+  const replicas = [...planned, ...managed]
+  const holds = [...catalog.holds(service.name), ...updateHolds(autopilot, target, replicas)]
+  return expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt)
 }
 
 /** Deletes the expired replicas of one target, or of several targets at one pooled destination. Returns their IDs by the name of the target. */

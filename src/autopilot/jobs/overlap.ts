@@ -1,4 +1,4 @@
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin} from '../programs/paths.js'
 import {addressOf} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
 import type {
   Restored,
@@ -11,7 +12,8 @@ import type {
   RestoreTarget,
 } from '../catalog/restorer.js'
 import type {Backup} from '../catalog/selection.js'
-import {isWithin} from '../programs/compose-project.js'
+import {Monitor} from '../monitoring/monitor.js'
+import {isWithin} from '../programs/paths.js'
 import {ServiceRuns, type RunOptions} from '../runs/service-runs.js'
 import {Transfers} from '../runs/transfers.js'
 import type {Outcome} from '../settings/run.js'
@@ -19,6 +21,10 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {Step} from '../state/state.js'
 import {openBackup} from './backups.js'
 import {sharingFiles} from './overlap.js'
+
+/** How long a restored service may need to pass its health checks. */
+const STARTUP_MS = 300_000
+const CHECK_PAUSE_MS = 5000
 
 /** What to restore, and where. It is recorded before anything changes, so that an interrupted restore can be resumed. */
 export interface RestoreOrder extends RestoreTarget {
@@ -78,7 +84,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
-      state.setProgress(run, service.name, defined({...order, from: withoutSummary(order.from), before}))
+      state.setProgress(run, service.name, defined({...order, from: withoutSummary(order), before}))
       return run
     })
   }
@@ -129,16 +135,40 @@ export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
     const restored = await this.autopilot.part(Transfers).track(label, restore)
     // An earlier attempt may have left the original half restored, even if this attempt has changed nothing.
-    return restored.mapErr((failed) => (order.hasBegun === true ? {isPartial: true, ...failed} : failed))
+    if (restored.isErr()) return err(order.hasBegun === true ? {isPartial: true, ...restored.error} : restored.error)
+    const isStarted =
+      drivers.source(service).capabilities.startsService === true || recorded.before?.wasRunning === true
+    return order.inPlace && order.part === undefined && order.undo === undefined && isStarted
+      ? this.checkHealth(service, restored.value)
+      : restored
+  }
+
+  /** Waits until a restored service passes its health checks. Fails with `task-failed`, because the backup itself is intact. */
+  private async checkHealth({name}: ServiceSettings, restored: Restored): Promise<Result<Restored, Failure>> {
+    const {settings, signal, timing} = this.autopilot
+    const checks = settings.monitoring.services.find((service) => service.name === name)
+    if (checks === undefined) return ok(restored)
+    const {summary, ...details} = restored
+    let problem: string | undefined
+    const check = async (): Promise<Result<Restored, Failure> | undefined> => {
+      problem = await this.autopilot.part(Monitor).look(checks)
+      return problem === undefined ? ok(restored) : undefined
+    }
+    const late = (): Result<never, Failure> =>
+      fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
+        hint: `Check its logs, or restore an earlier backup with --before. ${summary}`,
+        details,
+      })
+    return until(check, {clock: timing, deadline: timing.now() + STARTUP_MS, late, pauseMs: CHECK_PAUSE_MS, signal})
   }
 
   private request(
     service: ServiceSettings,
-    {as, from: backup, inPlace, part, target}: RestoreOrder,
+    {as, from: backup, inPlace, part, target, undo}: RestoreOrder,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
-    return {backup, open, inPlace, ...defined({as, part, target}), ...flags}
+    return {backup, open, inPlace, ...defined({as, part, target, undo}), ...flags}
   }
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
@@ -164,20 +194,14 @@ export class RestoreRuns extends ServiceRuns<Restored, RunOptions> {
 }
 
 /** Drops the fields that a restore does not need. They can be large, and `autopilot runs` shows the recorded order. */
-function withoutSummary(backup: Backup): Backup {
-  const {
-    baselines: _baselines,
-    components: _components,
-    findings: _findings,
-    notes: _notes,
-    warnings: _warnings,
-    ...needed
-  } = backup
-  return needed
+function withoutSummary({from: backup, inPlace}: RestoreOrder): Backup {
+  const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
+  // The components tell a restore in place which paths the backup covers.
+  return inPlace && components !== undefined ? {...needed, components} : needed
 }
 
 function isSame(a: RestoreOrder, b: RestoreOrder): boolean {
-  const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as
+  const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as && a.undo === b.undo
   return a.from.id === b.from.id && a.part?.path === b.part?.path && isSameTarget
 }
 

@@ -109,6 +109,14 @@ class AfterMark extends Transform {
   }
 }
 
+/** Keeps what programs have reported. */
+export interface ProgramMemory {
+  /** The state folder, for what must outlast this process. */
+  readonly folder: string
+  /** Results that are expensive to get again. They may contain secrets. */
+  readonly results: Map<string, unknown>
+}
+
 /** Runs programs on this computer, or on others through SSH. */
 export class Programs {
   readonly #last = new Set<Promise<unknown>>()
@@ -123,23 +131,34 @@ export class Programs {
     private readonly limitMs?: number,
     /** Returns the hosts of the simulator if the cluster is one. No program may use SSH then. */
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
+    /** Without it, nothing is remembered. */
+    readonly memory?: ProgramMemory,
   ) {}
 
   /** Returns an object that leaves other hosts to the simulator whenever `simulation` returns one. */
   withSimulation(simulation: Programs['simulation']): Programs {
-    return new Programs(this.environment, this.signal, this.isLimited, this.timeoutMs, this.limitMs, simulation)
+    return new Programs(
+      this.environment,
+      this.signal,
+      this.isLimited,
+      this.timeoutMs,
+      this.limitMs,
+      simulation,
+      this.memory,
+    )
   }
 
   /** Returns an object whose programs continue after an interruption. */
   lasting(): Programs {
-    return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation)
+    return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation, this.memory)
   }
 
   /** Runs a function with a time limit. Programs that still run at its end are killed, with all processes that they have started. */
   async within<T>(limitMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
     return withTimeLimit(
       limitMs,
-      (end) => work(new Programs(this.environment, end, true, this.timeoutMs, limitMs, this.simulation), end),
+      (end) =>
+        work(new Programs(this.environment, end, true, this.timeoutMs, limitMs, this.simulation, this.memory), end),
       this.signal,
     )
   }

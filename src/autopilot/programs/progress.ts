@@ -1,4 +1,5 @@
 import {AsyncLocalStorage} from 'node:async_hooks'
+import {ResultAsync, type Result} from 'neverthrow'
 import type {Chunks} from './streams.js'
 
 /** One pass over data, such as an upload or the read-back that follows it. */
@@ -37,6 +38,8 @@ export class Transfer {
   readonly passes = new Set<OpenPass>()
   /** Grows whenever any pass makes progress. */
   movedBytes = 0
+  /** Replaces the action of the transfer while no data moves. */
+  phase: string | undefined
 
   /** Runs `work`. All meters that it starts, however deep, belong to this transfer. */
   async run<T>(work: () => PromiseLike<T>): Promise<T> {
@@ -52,6 +55,14 @@ export class Transfer {
 
 export function currentTransfer(): Transfer | undefined {
   return current.getStore()
+}
+
+/** Names a long step that moves no data, such as `loading databases`, in the progress of the current transfer. */
+export function inPhase<T, E>(phase: string, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
+  const transfer = currentTransfer() ?? new Transfer()
+  const outer = transfer.phase
+  transfer.phase = phase
+  return new ResultAsync(Promise.resolve(work()).finally(() => (transfer.phase = outer)))
 }
 
 /** Starts a pass. Outside of a transfer, the meter has no effect. */

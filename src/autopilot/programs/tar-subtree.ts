@@ -1,4 +1,4 @@
-import {isWithin} from './compose-project.js'
+import {isWithin} from './paths.js'
 import type {Chunks} from './streams.js'
 import {BLOCK, padded, TarSplitter, withRecords, type TarHeader} from './tar-format.js'
 import {absoluteName} from './tar.js'

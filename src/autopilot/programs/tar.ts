@@ -12,13 +12,18 @@ const REPRODUCIBLE = '--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,d
 /** Accepted exit codes. 1 means that a file changed while it was read. */
 export const TAR_ACCEPTED = [0, 1]
 
+/** Files and directories that were made for a backup. `folder + path` is stored as `path`, and no pattern applies to it. */
+export interface StagedFiles {
+  readonly folder: string
+  readonly paths: readonly string[]
+}
+
 /** The files that tar reads. */
 interface Selection {
   readonly paths: readonly string[]
   /** Patterns of files to exclude. */
   readonly exclude: readonly string[]
-  /** Files to which no pattern applies. */
-  readonly always?: readonly string[]
+  readonly staged?: StagedFiles | undefined
   readonly host?: Program['host']
 }
 
@@ -27,10 +32,10 @@ interface Selection {
  * @param root folder to which the paths are relative
  */
 export function packingProgram(selection: Selection, excludedPaths: readonly string[] = [], root = '/'): Program {
-  const {always = [], host, paths} = selection
+  const {host, paths, staged} = selection
   const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
   // Patterns apply only to the paths after them.
-  const unfiltered = always.map((path) => relative(path))
+  const unfiltered = staged === undefined ? [] : [withoutPrefix(staged.folder), ...stagedNames(staged)]
   const filters = paths.length === 0 ? [] : exclusions(selection, excludedPaths)
   const filtered = paths.map((path) => relative(path))
   return {
@@ -38,6 +43,17 @@ export function packingProgram(selection: Selection, excludedPaths: readonly str
     host,
     args: [...options, REPRODUCIBLE, '--warning=no-file-ignored', ...unfiltered, ...filters, '--', ...filtered],
   }
+}
+
+/** Returns the names under which tar reads staged files. */
+export function stagedNames({folder, paths}: StagedFiles): string[] {
+  return paths.map((path) => relative(folder + path))
+}
+
+/** Returns the option that removes a folder from the start of all names. The flag S keeps the targets of symbolic links. */
+function withoutPrefix(folder: string): string {
+  const pattern = relative(folder).replaceAll(/[\\.*[^$,]/g, String.raw`\$&`)
+  return `--transform=s,^${pattern}/,./,S`
 }
 
 /** Returns a program that lists which of these files `packingProgram` would not exclude. It reads no contents. See `isListed`. */
@@ -67,13 +83,8 @@ export function exclusions({exclude, paths}: Selection, excludedPaths: readonly 
   ]
 }
 
-/**
- * Returns a program that extracts a tar archive from stdin to a folder.
- * @param keptFolders absolute paths of directories whose own entries are skipped; their contents are still extracted
- */
-export function unpackingProgram(target: string, host: Program['host'], keptFolders: readonly string[] = []): Program {
-  const skipped = keptFolders.flatMap((folder) => [folder, relative(folder), folder.slice(1) || '.'])
-  const matching = skipped.length === 0 ? [] : ['--no-recursion', '--anchored', '--no-wildcards']
+/** Returns a program that extracts a tar archive from stdin to a folder. */
+export function unpackingProgram(target: string, host: Program['host']): Program {
   return {
     command: 'tar',
     host,
@@ -85,8 +96,6 @@ export function unpackingProgram(target: string, host: Program['host'], keptFold
       '--warning=no-timestamp',
       ...ATTRIBUTES,
       `--directory=${target}`,
-      ...matching,
-      ...skipped.map((name) => `--exclude=${name}`),
     ],
   }
 }

@@ -10,12 +10,13 @@ import type {Async} from '../catalog/payload.js'
 import type {FileEntry} from '../catalog/records.js'
 import type {RestoreContext} from '../catalog/restorer.js'
 import {readFileList} from '../jobs/backups.js'
+import {isWithin} from '../programs/paths.js'
 import {Transfers} from '../runs/transfers.js'
 import {removeFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
 import {tryFiles} from '../sources/unpack.js'
 import {freeBytes, isPrivate} from '../state/backup-folder.js'
-import {tryProject} from './project.js'
-import {inPhase, type Trial} from './trial.js'
+import {testContents} from './contents.js'
+import {inPhase, type Tested, type Trial} from './trial.js'
 
 /** A test starts over after an interruption, so it records no progress. */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
@@ -28,8 +29,8 @@ const SMALL_FILE_BYTES = 2 ** 16
 /** Small files are compared synchronously, so the daemon gets a turn after this many. */
 const FILES_PER_TURN = 200
 
-/** Restores a backup to a temporary folder, compares the files, and starts a Compose project from them. Returns what passed. */
-export function testInFolder(trial: Trial): Async<readonly string[]> {
+/** Restores a backup to a temporary folder, compares the files, checks the databases, and starts the containers of a Docker service. */
+export function testInFolder(trial: Trial): Async<Tested> {
   const {autopilot, run, service} = trial
   return safeTry(async function* () {
     const parent = yield* parentFolder(trial).mapErr((failed) => inPhase('restore', failed))
@@ -52,30 +53,28 @@ function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, F
   })
 }
 
-function restoreAndCheck(trial: Trial, folder: string): Async<readonly string[]> {
-  const {autopilot, healthChecks, service, signal, stopwatch, warn} = trial
-  const {programs, timing: clock} = autopilot
+function restoreAndCheck(trial: Trial, folder: string): Async<Tested> {
+  const {autopilot, service, stopwatch} = trial
   return safeTry(async function* () {
+    // An archive can set the mode of its root. The folder above it keeps other users away from restored setuid programs.
+    const folders = yield* tryFiles(`create ${folder}`, async () => {
+      await removeFolder(folder, autopilot.programs)
+      fs.mkdirSync(folder, {mode: 0o700})
+      const real = fs.realpathSync(folder)
+      return {root: path.join(real, 'files'), scratch: path.join(real, 'scratch')}
+    }).mapErr((failed) => inPhase('restore', failed))
     const label = {name: service.name, action: 'restoring', expectedBytes: trial.backup.sizeBytes}
-    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, folder))
+    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, folders.root))
     const files = counted(yield* stopwatch.measure('restore', restore), 'file')
-    const {compose} = service
-    if (compose === undefined) return ok([files])
-    const checks = service.restoreTest?.checks ?? healthChecks
-    const passed = yield* stopwatch.measure('check', () =>
-      tryProject({...service, compose}, folder, {checks, clock, programs, signal, warn}),
-    )
-    return ok([files, ...passed])
+    const tested = yield* stopwatch.measure('check', () => testContents(trial, folders))
+    return ok({...tested, checks: [files, ...tested.checks]})
   })
 }
 
 function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: string): Async<number> {
   const {drivers, programs} = autopilot
   return safeTry(async function* () {
-    yield* tryFiles(`create ${folder}`, async () => {
-      await removeFolder(folder, programs)
-      fs.mkdirSync(folder, {mode: 0o700})
-    })
+    yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {mode: 0o700}))
     const request = {backup, open, inPlace: false, target: folder, isNamed: true, isResumed: false}
     yield* (
       drivers
@@ -84,7 +83,9 @@ function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: st
         // A hint about the folder would be wrong, because the folder is about to be deleted.
         .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
     )
-    await unlockFiles(folder, programs)
+    // root can read the files as they are, and containers may insist on their modes.
+    const isRoot = fs.statSync(path.dirname(folder)).uid === 0
+    if (!isRoot) await unlockFiles(folder, programs)
     return compareFiles(yield* readFileList(autopilot, service, backup), folder)
   })
 }
@@ -117,9 +118,11 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
 
 async function differenceOf(entry: FileEntry, folder: string): Promise<'different' | 'missing' | undefined> {
   // Resolving the name first keeps `..` from leaving the folder.
-  const file = path.join(folder, path.resolve('/', entry.path))
+  const file = path.resolve(folder, `.${path.resolve('/', entry.path)}`)
   const stats = fs.lstatSync(file, {throwIfNoEntry: false})
   if (stats === undefined) return 'missing'
+  // A link in the restored tree may lead to a file of this machine.
+  if (file !== folder && !isWithin(fs.realpathSync.native(path.dirname(file)), folder)) return 'missing'
   if (entry.type !== 'file') return undefined
   if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
   if (entry.sha256 === undefined) return undefined

@@ -1,141 +1,206 @@
-import {isSystemPath} from '../programs/compose-project.js'
+import os from 'node:os'
+import {defined} from '../../domain/defined.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** The configuration of a Compose project, as `docker compose config` prints it. */
-export interface ProjectConfig extends Fields {
+/** A service of a backup, with what this machine provides for it. */
+export interface TestService {
   readonly name: string
-  readonly services: Readonly<Record<string, Fields>>
-  readonly volumes?: Readonly<
-    Record<string, {readonly name?: string; readonly external?: unknown; readonly driver_opts?: Fields} | null>
-  >
+  /** The keys of a Compose service. They come from the backup, so they are hostile. */
+  readonly config: Fields
+  readonly isJob: boolean
+  /** ID of the image on this machine. */
+  readonly image: string
+  /** The TCP ports that the image exposes. */
+  readonly exposed: readonly number[]
+  readonly mounts: readonly TestMount[]
+  readonly tmpfs: readonly string[]
 }
 
-/** What a restored container may have. Everything else could connect it to its host, the network, or programs that watch labels. */
-const KEPT = new Set([
-  ...['cap_drop', 'command', 'configs', 'depends_on', 'entrypoint', 'environment', 'group_add', 'healthcheck', 'image'],
-  ...[
-    'init',
-    'platform',
-    'read_only',
-    'secrets',
-    'shm_size',
-    'stdin_open',
-    'stop_grace_period',
-    'stop_signal',
-    'tmpfs',
-  ],
-  ...['tty', 'ulimits', 'user', 'working_dir'],
-])
-/** Containers with these settings do not work without their host, which they must not reach. */
-const BOUND = ['devices', 'gpus', 'ipc', 'pid', 'privileged', 'volumes_from']
-const TIME = ['/etc/localtime', '/etc/timezone']
+export interface TestMount {
+  /** Path on this machine. */
+  readonly source: string
+  readonly destination: string
+  readonly isReadOnly: boolean
+}
 
 export interface IsolatedProject {
-  readonly config: object
-  /** Ports on the host with the port of the container behind each. */
+  /** The services of the Compose file. */
+  readonly services: Readonly<Record<string, Fields>>
+  /** The service whose network the others join. */
+  readonly owner: string
+  /** For each port on the original host: the port of the container behind it. */
   readonly ports: ReadonlyMap<number, number>
 }
 
-/**
- * Changes a restored project so that it can run next to the original: one container without a network, whose localhost all others
- * share, under the names that they have in the project. Returns the reason if that is impossible.
- * @param find returns the restored copy of a path or volume; undefined if it is not in the backup
- * @param exposed the ports that the image of a service uses
- */
-export function isolatedProject(
-  {name: project, services, volumes = {}, ...rest}: ProjectConfig,
-  find: (place: {readonly path: string} | {readonly volume: string}) => string | undefined,
-  exposed: (service: string) => readonly number[],
-): IsolatedProject | string {
-  const started = Object.entries(services).filter(([, {profiles}]) => !Array.isArray(profiles) || profiles.length === 0)
-  const ports = new Map(started.flatMap(([, service]) => portsOf(service)))
-  const users = new Map<number, string>()
-  for (const [name, service] of started) {
-    const bound = BOUND.find((key) => service[key] !== undefined && service[key] !== false)
-    if (bound !== undefined || service['network_mode'] === 'host')
-      return `${name} uses ${bound ?? 'the network'} of its host`
-    for (const port of new Set([...exposed(name), ...portsOf(service).map(([, inside]) => inside)])) {
-      const other = users.get(port)
-      if (other !== undefined) return `${other} and ${name} both use port ${port}, and a test has one network for all`
-      users.set(port, name)
-    }
-  }
+/** The keys that act only inside the container, or restrict it. Every key that is not named in this file is dropped. */
+const KEPT = [
+  'cap_drop',
+  'command',
+  'entrypoint',
+  'group_add',
+  'healthcheck',
+  'init',
+  'memswap_limit',
+  'read_only',
+  'shm_size',
+  'stdin_open',
+  'tty',
+  'ulimits',
+  'user',
+  'working_dir',
+]
+/** Containers with these keys do not work without their host, which they must not reach. */
+const NEEDS_HOST = ['devices', 'gpus', 'pid', 'privileged', 'provider', 'use_api_socket']
+/** Docker grants these anyway, so `cap_add` may give them back after `cap_drop: [ALL]`. */
+const DEFAULT_CAPABILITY =
+  /^(?:CAP_)?(?:AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|NET_RAW|SETFCAP|SETGID|SETPCAP|SETUID|SYS_CHROOT)$/i
+const TMPFS_OPTION = /^(?:r[ow]|(?:no)?exec|nosuid|nodev|(?:size|mode|uid|gid)=\w+)$/
+const CONDITIONS: readonly unknown[] = ['service_completed_successfully', 'service_healthy']
 
-  const needed = new Set(started.flatMap(([, {depends_on: others = {}}]) => jobsIn(others)))
-  const owner = started.find(([name, service]) => service['depends_on'] === undefined && !needed.has(name))?.[0]
-  if (owner === undefined) return 'no container can start first'
-  const names = started.flatMap(([name, service]) => namesOf(name, service))
-  const isolated: [string, object][] = []
-  for (const [name, service] of started) {
-    const mounts: object[] = []
-    for (const mount of listOf(service['volumes']).map((one) => mountOf(one))) {
-      if (mount === undefined || TIME.includes(mount.source)) continue
-      if (mount.source.startsWith('/') && isSystemPath(mount.source)) return `${name} uses ${mount.source} of its host`
-      const {driver_opts: options, external, name: own} = volumes?.[mount.source] ?? {}
-      // Older versions of Compose do not print the names of volumes.
-      const volume = own ?? (external ? mount.source : `${project}_${mount.source}`)
-      const device = options?.['device']
-      const path = mount.source.startsWith('/') ? mount.source : typeof device === 'string' ? device : undefined
-      const source = find(path === undefined ? {volume} : {path})
-      // What is not in the backup, e.g. because of `exclude`, is empty.
-      if (source !== undefined) mounts.push({type: 'bind', ...mount, source})
-    }
+export const isDefaultCapability = (name: unknown): boolean => typeof name === 'string' && DEFAULT_CAPABILITY.test(name)
+/** The other security options remove a restriction, or name a file on this machine. */
+export const isRestriction = (option: unknown): boolean =>
+  typeof option === 'string' && /^no-new-privileges(?:[:=]true)?$/.test(option)
+export const fieldsOf = (value: unknown): Fields => Object(value) as Fields
+export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
-    isolated.push([
-      name,
-      {
-        ...Object.fromEntries(Object.entries(service).filter(([key]) => KEPT.has(key))),
-        // Many containers end until their database answers.
-        ...(![undefined, 'no'].includes(service['restart'] as undefined) && {restart: 'on-failure'}),
-        volumes: mounts,
-        ...(name === owner
-          ? {network_mode: 'none', extra_hosts: names.map((one) => `${one}:127.0.0.1`)}
-          : {network_mode: `service:${owner}`}),
-      },
-    ])
-  }
-
-  const files = Object.fromEntries(
-    Object.entries(rest).filter(([key]) => ['configs', 'secrets', 'version'].includes(key)),
-  )
-  return {config: {...files, services: Object.fromEntries(isolated)}, ports}
+/** Returns the capabilities of a service that it does not get in a test. */
+export function extraCapabilities({config}: Pick<TestService, 'config'>): string[] {
+  return listOf(config['cap_add']).flatMap((name) => (isDefaultCapability(name) ? [] : String(name)))
 }
 
-const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
+/** Returns why a service cannot run in isolation, or undefined if it can. */
+export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
+  if (config['network_mode'] === 'host') return `${name} uses the network of its host`
+  const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
+  return key === undefined ? undefined : `${name} needs its host (${key})`
+}
 
-function mountOf(mount: unknown): {source: string; target: string; read_only: boolean} | undefined {
-  if (typeof mount === 'string') {
-    const [source = '', target, mode = ''] = mount.split(':')
-    return target === undefined ? undefined : {source, target, read_only: mode.split(',').includes('ro')}
+/**
+ * Builds a Compose project that can run beside the original. One container has no network, and the others join it, so they reach
+ * each other on localhost under their usual names. Returns the reason if that is impossible.
+ */
+export function isolatedProject(project: string, services: readonly TestService[]): IsolatedProject | string {
+  const conflict = portConflict(services)
+  if (conflict !== undefined) return conflict
+
+  const needs = (service: TestService) =>
+    services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
+  // The network ends with its owner, so a job cannot own it. Jobs that run before the owner get no network.
+  const candidates = services.filter(
+    (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
+  )
+  // A service that others need, such as a database, is the least likely to restart.
+  const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
+  const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
+  if (owner === undefined) return 'no container can start first and keep running'
+
+  const hosts = [...new Set(services.flatMap((service) => hostNamesOf(service)))].map((name) => `${name}:127.0.0.1`)
+  const isolated = services.map((service): [string, Fields] => {
+    const dependencies = dependenciesOf(service, services)
+    const network =
+      service === owner || needs(owner).includes(service)
+        ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
+        : {
+            // Compose 1 would resolve `service:` to the default network while the owner is only created.
+            network_mode: `container:${project}-${owner.name}`,
+            depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
+          }
+    return [service.name, {...restricted(service), ...network, container_name: `${project}-${service.name}`}]
+  })
+  const ports = new Map(services.flatMap(({config}) => portsOf(config)))
+  return {services: Object.fromEntries(isolated), owner: owner.name, ports}
+}
+
+/** Returns a Compose file in which no variable of this machine is substituted. */
+export function composeFile(services: IsolatedProject['services']): string {
+  return JSON.stringify({services}).replaceAll('$', () => '$$')
+}
+
+export function hasRestartPolicy({restart}: Fields): boolean {
+  return Boolean(restart) && restart !== 'no'
+}
+
+function restricted({config, image, mounts, tmpfs}: TestService): Fields {
+  const limits = fieldsOf(fieldsOf(fieldsOf(config['deploy'])['resources'])['limits'])
+  const cpus = Number(config['cpus'] ?? limits['cpus'])
+  // Compose would take a variable without a value from this machine.
+  const variables = Object.entries(fieldsOf(config['environment'])).filter(([, value]) => value !== null)
+  return defined({
+    ...Object.fromEntries(KEPT.map((key) => [key, config[key] ?? undefined])),
+    image,
+    environment: Object.fromEntries(variables.map(([name, value]) => [name, String(value)])),
+    cap_add: listOf(config['cap_add']).filter((name) => isDefaultCapability(name)),
+    security_opt: listOf(config['security_opt']).filter((option) => isRestriction(option)),
+    cpus: cpus > 0 ? Math.min(cpus, os.availableParallelism()) : undefined,
+    mem_limit: config['mem_limit'] ?? limits['memory'],
+    pids_limit: config['pids_limit'] ?? limits['pids'],
+    // Many containers exit until their database answers.
+    restart: hasRestartPolicy(config) ? 'on-failure' : 'no',
+    // The default driver of this machine may send the output elsewhere.
+    logging: {driver: 'json-file', options: {'max-size': '10m'}},
+    tmpfs: [...tmpfs, config['tmpfs'] ?? []].flat().map((entry) => plainTmpfs(String(entry))),
+    volumes: mounts.map(({destination, isReadOnly, source}) => ({
+      type: 'bind',
+      source,
+      target: destination,
+      read_only: isReadOnly,
+    })),
+  })
+}
+
+function plainTmpfs(entry: string): string {
+  const [path = '', options = ''] = entry.split(':')
+  const kept = options.split(',').filter((option) => TMPFS_OPTION.test(option))
+  return kept.length === 0 ? path : `${path}:${kept.join(',')}`
+}
+
+function dependenciesOf({config}: TestService, services: readonly TestService[]): Record<string, object> {
+  const declared = fieldsOf(config['depends_on'])
+  const needed = services.filter(({name}) => Object.hasOwn(declared, name) || listOf(declared).includes(name))
+  return Object.fromEntries(
+    needed.map(({name}) => {
+      const {condition} = fieldsOf(declared[name])
+      return [name, {condition: CONDITIONS.includes(condition) ? condition : 'service_started'}]
+    }),
+  )
+}
+
+function portConflict(services: readonly TestService[]): string | undefined {
+  const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
+  const users = new Map<number, string>()
+  for (const service of services.filter(({isJob}) => !isJob)) {
+    // A worker or cron container shares the image of the server, but does not listen.
+    const isWorker =
+      hasOwnCommand(service) && services.some((other) => other.image === service.image && !hasOwnCommand(other))
+    const published = portsOf(service.config).map(([, inside]) => inside)
+    for (const port of new Set([...(isWorker ? [] : service.exposed), ...published])) {
+      const other = users.get(port)
+      if (other !== undefined)
+        return `${other} and ${service.name} both use port ${port}, and a test has one network for all`
+      users.set(port, service.name)
+    }
   }
 
-  const {read_only: isFixed, source, target, type} = mount as Fields
-  return type === 'tmpfs' || typeof source !== 'string'
-    ? undefined
-    : {source, target: String(target), read_only: isFixed === true}
+  return undefined
 }
 
 /** Returns pairs of a port on the host and the port of the container. */
-function portsOf({ports}: Fields): [number, number][] {
+export function portsOf({ports}: Fields): [number, number][] {
   return listOf(ports).flatMap((port): [number, number][] => {
     const {published, target} =
-      typeof port === 'object' && port !== null
-        ? (port as Fields)
-        : (/(?:(?<published>\d+):)?(?<target>\d+)(?:\/\w+)?$/.exec(String(port))?.groups ?? {})
+      typeof port === 'string'
+        ? (/(?:(?<published>\d{1,5}):)?(?<target>\d{1,5})(?:\/\w+)?$/.exec(port)?.groups ?? {})
+        : fieldsOf(typeof port === 'number' ? {target: port} : port)
     return target === undefined ? [] : [[Number(published ?? target), Number(target)]]
   })
 }
 
-/** Returns the containers that end before others start. */
-function jobsIn(others: unknown): string[] {
-  return Object.entries(others as Fields).flatMap(([name, how]) =>
-    (how as {readonly condition?: string}).condition === 'service_completed_successfully' ? name : [],
-  )
-}
-
-/** Returns the names under which the other containers know one. */
-function namesOf(name: string, {container_name: own, hostname, networks}: Fields): string[] {
-  const aliases = Object.values(Object(networks) as Fields).flatMap((network) => listOf(Object(network)['aliases']))
-  return [...new Set([name, own, hostname, ...aliases].filter((one): one is string => typeof one === 'string'))]
+/** Returns the names under which other containers know a service. */
+function hostNamesOf({config, name}: TestService): string[] {
+  const networks = Object.values(fieldsOf(config['networks']))
+  const aliases = networks.flatMap((network) => listOf(fieldsOf(network)['aliases']))
+  const names = [name, config['container_name'], config['hostname'], ...aliases]
+  return names.filter((candidate): candidate is string => typeof candidate === 'string' && /^[\w.-]+$/.test(candidate))
 }

@@ -1,160 +1,191 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, type Result} from 'neverthrow'
-import {insideCheck, isProjectCheck} from '../checks/probe.js'
-import {containerProblems, isWithin} from '../programs/compose-project.js'
-import {containersOf, readProject, type ComposeProject} from '../programs/compose.js'
-import type {Programs} from '../programs/program.js'
-import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
-import type {ServiceSettings} from '../settings/settings.js'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {counted, trimmedLines} from '../../domain/text/lines.js'
+import {counted} from '../../domain/text/lines.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
-import {isolatedProject, type ProjectConfig} from './isolated-project.js'
+import {withCleanup, type Async} from '../catalog/payload.js'
+import {insideCheck, isProjectCheck} from '../checks/probe.js'
+import {
+  containerProblems,
+  isSystemPath,
+  TEST_PROJECT,
+  type ContainerProblem,
+} from '../programs/docker/compose-project.js'
+import {containersOf} from '../programs/docker/compose.js'
+import {LABEL, runDocker} from '../programs/docker/containers.js'
+import type {Programs} from '../programs/program.js'
+import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
+import {docker, inspect} from '../sources/docker/definitions.js'
+import {tryFiles} from '../sources/unpack.js'
+import {imageFor} from './images.js'
+import {breachOf, createdSchema} from './inspection.js'
+import {
+  composeFile,
+  extraCapabilities,
+  hasRestartPolicy,
+  isolatedProject,
+  portsOf,
+  whyNotIsolated,
+  type IsolatedProject,
+  type TestService,
+} from './isolated-project.js'
+import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
+import type {RecordedService} from './recorded-services.js'
 
+/** Compose waits for dependencies without a limit of its own. */
+const START_MS = 900_000
 const CHECK_MS = 300_000
 const PAUSE_MS = 2000
-/** How often all containers must work in a row: some end soon after their start. */
-const LOOKS = 3
+/** How many polls in a row must pass, because some containers exit soon after their start. */
+const STABLE_POLLS = 3
 
-const REMOVE = `ids=$(docker ps --all --quiet --filter "label=com.docker.compose.project=$1") || exit
+const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$1") || exit
 [ -z "$ids" ] || docker rm --force --volumes $ids`
-const PORTS = `docker image inspect --format '{{range $port, $_ := .Config.ExposedPorts}}{{$port}} {{end}}' -- "$1" 2>/dev/null ||
-{ docker pull --quiet -- "$1" >/dev/null && docker image inspect --format '{{range $port, $_ := .Config.ExposedPorts}}{{$port}} {{end}}' -- "$1"; }`
-/** Runs a script in the network of the containers, with the programs of this computer. */
-const INSIDE = `id=$(docker ps --quiet --filter "label=com.docker.compose.project=$1" | head -n 1)
-pid=$(docker inspect --format '{{.State.Pid}}' "$id") && exec nsenter --net --target "$pid" sh -c "$2"`
+const HAS_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose'
+const COMPOSE = `if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
+/** Runs a script in the network of a container, with the programs of this machine. */
+const INSIDE = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
 
-interface Means {
+interface Context {
   readonly programs: Programs
   readonly clock: Clock
   readonly signal: AbortSignal
   readonly checks: readonly HealthCheck[]
-  /** Called if the project cannot be started on this computer. */
   warn(text: string): void
 }
 
-/**
- * Starts a restored Compose project next to the original, without a network, and runs its checks.
- * @param root the folder with the restored files
- */
-export async function tryProject(
-  service: ServiceSettings & {readonly compose: string},
-  root: string,
-  means: Means,
-): Promise<Result<readonly string[], Failure>> {
-  const {programs, warn} = means
-  const project = await readProject({path: path.join(root, service.compose)}, programs)
-  if (project.isErr()) {
-    if (project.error.kind !== 'not-supported') return err(project.error)
-    warn(`only its files were tested: ${project.error.message}`)
-    return ok([])
-  }
+/** What passed, or why the containers cannot be started on this machine. */
+export type ProjectResult = {readonly passed: readonly string[]} | {readonly notStarted: string}
 
-  const prepared = await prepare(project.value, root, programs)
-  if (prepared.isErr()) return err(prepared.error)
-  if (typeof prepared.value === 'string') {
-    warn(`only its files were tested: ${prepared.value}`)
-    return ok([])
-  }
-
-  const file = path.join(root, 'homelab-restore-test.json')
-  fs.writeFileSync(file, JSON.stringify(prepared.value.config), {mode: 0o600})
-  const name = `homelab-test-${service.name.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')}`
-  const remove = (using: Programs): Promise<Result<string, Failure>> =>
-    using.run({command: 'sh', args: ['-c', REMOVE, 'sh', name]})
-  // A test that was killed may have left some.
-  const removed = await remove(programs)
-  if (removed.isErr()) return err(removed.error)
-  const {command, args} = project.value.program
-  const words = [
-    ...(args[0] === 'compose' ? ['compose'] : []),
-    '--project-name',
-    name,
-    '--file',
-    file,
-    'up',
-    '--detach',
-  ]
-  try {
-    const started = await programs.run({command, args: words})
-    const copy = {...project.value, name}
-    if (started.isOk()) return await judge(copy, prepared.value.ports, means)
-    // If a container ends at once, Compose only reports those that need it.
-    const containers = (await containersOf(copy, programs)).unwrapOr([])
-    const problems = containers.length === 0 ? [] : containerProblems(copy.services, containers)
-    return problems.length === 0 ? err(started.error) : fail('check-failed', problems.map(({text}) => text).join(', '))
-  } finally {
-    await programs.finish(remove(programs.lasting()))
-  }
+interface Sandbox extends IsolatedProject {
+  readonly name: string
+  readonly recorded: readonly RecordedService[]
 }
 
-/** Returns the isolated project, or why it cannot be started. */
-async function prepare(
-  project: ComposeProject,
-  root: string,
-  programs: Programs,
-): Promise<Result<ReturnType<typeof isolatedProject>, Failure>> {
-  const {args, command} = project.program
-  const printed = await programs.run({command, args: [...args, 'config']})
-  if (printed.isErr()) return err(printed.error)
-  const {parse} = await import('yaml')
-  const config = parse(printed.value) as ProjectConfig
-  // The images of the original are those that its data belongs to. They may also have been built here.
-  const running = (await containersOf(project, programs)).unwrapOr([])
-  const services: Record<string, Readonly<Record<string, unknown>>> = {}
-  const ports = new Map<string, readonly number[]>()
-  for (const [name, service] of Object.entries(config.services)) {
-    const image = running.find((container) => container.service === name)?.image ?? service['image']
-    if (typeof image !== 'string') return ok(`the image of ${name} is not on this computer`)
-    const exposed = await programs.run({command: 'sh', args: ['-c', PORTS, 'sh', image]})
-    if (exposed.isErr()) return ok(`the image of ${name} is not on this computer, and cannot be pulled`)
-    ports.set(name, (exposed.value.match(/\d+(?=\/tcp)/g) ?? []).map(Number))
-    services[name] = {...service, image}
-  }
+/**
+ * Starts the containers of a backup beside the originals, without a network, and runs their checks. Compose reads only a file
+ * that is generated here, never a restored one. Fails with `check-failed` if the containers do not work, and with `refused` if
+ * Docker would not isolate them.
+ */
+export function tryProject(
+  service: string,
+  recorded: readonly RecordedService[],
+  folders: TestFolders,
+  context: Context,
+): Async<ProjectResult> {
+  const {programs, signal, warn} = context
+  const name = TEST_PROJECT + service.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')
+  return safeTry<ProjectResult, Failure>(async function* () {
+    const obstacle = recorded.map((entry) => obstacleOf(entry)).find(Boolean)
+    if (obstacle !== undefined) return ok({notStarted: obstacle})
+    const hasCompose = (await programs.run({command: 'sh', args: ['-c', HAS_COMPOSE]})).isOk()
+    if (!hasCompose && !signal.aborted) return ok({notStarted: 'Docker Compose is not installed on this machine'})
 
-  const place = await programs.run({command: 'docker', args: ['info', '--format', '{{.DockerRootDir}}']})
-  const folders = [...new Set([...trimmedLines(place.unwrapOr('')), '/var/lib/docker'])]
-  const real = fs.realpathSync(root)
-  const copyOf = (original: string): string | undefined => {
-    const copy = isWithin(original, root) ? original : path.join(root, original)
-    if (!fs.existsSync(copy)) return undefined
-    const target = fs.realpathSync(copy)
-    // A symbolic link leads to the original, whose copy is in the backup as well.
-    if (isWithin(target, real)) return target
-    const linked = path.join(real, target)
-    return fs.existsSync(linked) && fs.realpathSync(linked) === linked ? linked : undefined
-  }
-  return ok(
-    isolatedProject(
-      {...config, name: project.name, services},
-      (one) =>
-        'path' in one
-          ? copyOf(one.path)
-          : folders.map((folder) => copyOf(path.join(folder, 'volumes', one.volume, '_data'))).find(Boolean),
-      (name) => ports.get(name) ?? [],
+    const mounts = yield* prepareMounts(recorded, folders, programs, warn)
+    const services: TestService[] = []
+    for (const [index, entry] of recorded.entries()) {
+      const image = await imageFor(entry, programs)
+      if (image.isErr()) return signal.aborted ? err(image.error) : ok({notStarted: image.error.message})
+      services.push({...entry, ...image.value, mounts: mounts[index]!})
+    }
+
+    const isolated = isolatedProject(name, services)
+    if (typeof isolated === 'string') return ok({notStarted: isolated})
+    const sandbox = {...isolated, name, recorded}
+    const sources = new Set(mounts.flat().map(({source}) => source))
+    const remove = (using: Programs) => runDocker(REMOVE, [name], undefined, using)
+    // A test that was killed may have left containers.
+    yield* await remove(programs)
+    const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
+    const result = await withCleanup(tested, () => programs.finish(remove(programs.lasting())))
+    const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
+    if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
+      return result.map((passed) => ({passed}))
+    // The failure may say nothing about the backup.
+    const withheld = extraCapabilities(deprived).join(', ')
+    return ok({notStarted: `${result.error.message}, and a test does not give ${deprived.name} ${withheld}`})
+  })
+}
+
+function obstacleOf(service: RecordedService): string | undefined {
+  const {files, mounts, name} = service
+  const system = mounts.find(({source}) => isSystemPath(source) && !TIME_ZONE_FILES.includes(source))
+  if (system !== undefined) return `${name} uses ${system.source} of its host`
+  const unknown = files.find(({content}) => content === undefined)
+  return unknown === undefined ? whyNotIsolated(service) : `${name} gets ${unknown.destination} from its host`
+}
+
+/** Creates the containers, and starts them only if Docker confirms that they are isolated. */
+function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, programs: Programs): Async<void> {
+  const {name, services} = sandbox
+  const daemon = {host: undefined, programs}
+  return safeTry(async function* () {
+    const folder = yield* tryFiles('create a folder', () => fs.mkdtempSync(path.join(scratch, 'project-')))
+    const file = path.join(folder, 'compose.json')
+    const up = (some: IsolatedProject['services'], option: string): Async<unknown> => {
+      const args = ['-c', COMPOSE, 'sh', '--project-name', name, '--file', file, 'up', '--no-recreate', option]
+      return tryFiles(`write ${file}`, () => fs.writeFileSync(file, composeFile(some), {mode: 0o600}))
+        .andThen(() => new ResultAsync(programs.within(START_MS, (own) => own.run({command: 'sh', args, cwd: folder}))))
+        .mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker compose ')}))
+    }
+
+    // Compose 1 refuses a file that names the network of a container that does not exist yet.
+    const first = Object.entries(services).filter(([, service]) => service['network_mode'] === 'none')
+    if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
+    yield* up(services, '--no-start')
+    const ids = yield* docker(['ps', '--all', '--quiet', '--filter', `label=${LABEL}.project=${name}`], daemon)
+    const breach = breachOf(yield* inspect('container', ids, createdSchema, daemon), sources)
+    if (breach !== undefined) return fail('refused', `the containers were not started: ${breach}`)
+
+    const started = await up(services, '--detach')
+    if (started.isOk()) return ok()
+    // If a container exits at once, Compose reports only those that need it.
+    const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
+    const isExplained = problems.some((text) => !text.endsWith('was not started'))
+    return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
+  })
+}
+
+async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promise<Result<ContainerProblem[], Failure>> {
+  const services = recorded.map((service) => ({
+    name: service.name,
+    isJob: service.isJob,
+    isOptional: false,
+    binds: [],
+    volumes: [],
+  }))
+  // The test containers publish no ports and have other restart policies, so only the record tells servers from jobs.
+  const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
+  return (await containersOf({name}, programs)).map((containers) =>
+    containerProblems(
+      services,
+      containers.map((container) =>
+        servers.includes(container.service ?? '') ? {...container, isFinishedJob: false} : container,
+      ),
     ),
   )
 }
 
+function isServer({config, container}: RecordedService): boolean {
+  if (hasRestartPolicy(config)) return !String(config['restart']).startsWith('on-failure')
+  return portsOf(config).length > 0 || (container?.isRunning === true && config['restart'] !== 'no')
+}
+
 /** Waits until all containers work, and runs the checks of the service in their network. */
-async function judge(
-  project: ComposeProject,
-  ports: ReadonlyMap<number, number>,
-  {checks, clock, programs, signal}: Means,
-): Promise<Result<readonly string[], Failure>> {
-  const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(behind(check, ports)) ?? []) : []))
+function waitUntilHealthy(sandbox: Sandbox, {checks, clock, programs, signal}: Context): Async<readonly string[]> {
+  const {name: project, owner, ports, recorded} = sandbox
+  const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(withInnerPort(check, ports)) ?? []) : []))
   let problem = ''
   let good = 0
-  const look = async (): Promise<Result<readonly string[], Failure> | undefined> => {
-    const containers = await containersOf(project, programs)
-    if (containers.isErr()) return err(containers.error)
-    const problems = containerProblems(project.services, containers.value)
-    problem = problems.map(({text}) => text).join(', ')
-    if (problems.some(({state}) => state === 'failed')) return fail('check-failed', problem)
+  const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {
+    const problems = await problemsOf(sandbox, programs)
+    if (problems.isErr()) return err(problems.error)
+    problem = problems.value.map(({text}) => text).join(', ')
+    if (problems.value.some(({state}) => state === 'failed')) return fail('check-failed', problem)
     for (const {name, script} of problem === '' ? own : []) {
-      const output = await programs.run({command: 'sh', args: ['-c', INSIDE, 'sh', project.name, script]})
+      const output = await programs.run({command: 'sh', args: ['-c', INSIDE, 'sh', `${project}-${owner}`, script]})
       const found = output.match(
         (text) => text.trim(),
         ({message}) => message,
@@ -164,17 +195,16 @@ async function judge(
     }
 
     good = problem === '' ? good + 1 : 0
-    const seen = [counted(containers.value.length, 'container'), ...own.map(({name}) => name)]
-    return good >= LOOKS ? ok(seen) : undefined
+    return good >= STABLE_POLLS ? ok([counted(recorded.length, 'container'), ...own.map(({name}) => name)]) : undefined
   }
 
   const late = (why: 'interrupted' | 'timeout'): Result<never, Failure> =>
     why === 'interrupted' ? fail(why, why) : fail('check-failed', problem)
-  return until(look, {clock, deadline: clock.now() + CHECK_MS, late, pauseMs: PAUSE_MS, signal})
+  return new ResultAsync(until(poll, {clock, deadline: clock.now() + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
 }
 
 /** Changes the port of a check from that of the host to the one that the container itself uses. */
-function behind(check: HealthCheck, ports: ReadonlyMap<number, number>): HealthCheck {
+function withInnerPort(check: HealthCheck, ports: ReadonlyMap<number, number>): HealthCheck {
   const {port, url} = check as {readonly port?: number; readonly url?: string}
   if (url === undefined) return port === undefined ? check : ({...check, port: ports.get(port) ?? port} as HealthCheck)
   const address = new URL(url)

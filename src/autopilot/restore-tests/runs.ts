@@ -13,9 +13,9 @@ import {copyTargets, type Target} from '../settings/target.js'
 import {chooseForTest} from '../settings/test-choice.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
-import {inPhase, Stopwatch, type TestPhase, type Trial} from './trial.js'
+import {inPhase, Stopwatch, type Tested, type TestPhase, type Trial} from './trial.js'
 
-export interface RestoreTestResult {
+export interface RestoreTestResult extends Tested {
   readonly service: string
   readonly run: string
   readonly backup: string
@@ -25,7 +25,6 @@ export interface RestoreTestResult {
   readonly seconds: number
   /** Seconds that each phase took. */
   readonly phases: Readonly<Partial<Record<TestPhase, number>>>
-  readonly checks: readonly string[]
   /** Set if the disks of a VM were only compared, because its hypervisor has no sandbox. */
   readonly booted?: false
   readonly warnings?: readonly string[]
@@ -33,12 +32,19 @@ export interface RestoreTestResult {
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
 
-export const NOT_BOOTED = 'files match, not booted'
+const NOT_BOOTED = 'files match, not booted'
 
 /** Describes what a passed test has proven about a backup: `works after 33s`. */
-export function testOutcome({booted, seconds}: Pick<RestoreTestResult, 'booted' | 'seconds'>): string {
-  const duration = formatDuration(seconds)
-  return booted === false ? `restored in ${duration}: ${NOT_BOOTED}` : `works after ${duration}`
+export function testOutcome(result: Pick<RestoreTestResult, 'booted' | 'partial' | 'seconds'>): string {
+  const duration = formatDuration(result.seconds)
+  const limit = limitOf(result)
+  return limit === undefined ? `works after ${duration}` : `restored in ${duration}: ${limit}`
+}
+
+/** Says why a passed test does not prove that the service works; undefined if it does. */
+export function limitOf({booted, partial}: Pick<RestoreTestResult, 'booted' | 'partial'>): string | undefined {
+  if (booted === false) return NOT_BOOTED
+  return partial ? 'files match, only partly tested' : undefined
 }
 
 /** Every fourth test of a service restores a copy. */
@@ -127,7 +133,9 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
         },
       }
       const {isBootable, sandbox} = drivers.source(service)
-      const checks = yield* sandbox === undefined ? testInFolder(trial) : testInSandbox(trial, sandbox)
+      const tested = yield* sandbox === undefined
+        ? testInFolder(trial)
+        : testInSandbox(trial, sandbox).map((checks) => ({checks}))
 
       const {phases, seconds} = stopwatch
       const {targetMs = Infinity} = settings.restoreTests
@@ -143,7 +151,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
         ...defined({place: backup.place}),
         seconds,
         phases,
-        checks,
+        ...tested,
         ...(isBootable && sandbox === undefined && {booted: false as const}),
         ...(warnings.length > 0 && {warnings}),
       })

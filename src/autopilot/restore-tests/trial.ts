@@ -20,6 +20,14 @@ export interface Trial extends BackupData {
   warn(text: string): void
 }
 
+/** What a test has proven. */
+export interface Tested {
+  /** The names of the checks that passed. */
+  readonly checks: readonly string[]
+  /** Set if containers were not started, or a database was not checked. The warnings say why. */
+  readonly partial?: true
+}
+
 export function inPhase(phase: TestPhase, failed: Failure): Failure {
   return {...failed, message: `${phase}: ${failed.message}`, details: {...failed.details, phase}}
 }

@@ -67,8 +67,9 @@ function changeOf({updates, wayBack}: NonNullable<Step['result']> = {}): string 
 export function stepRow({endedAt, outcome, phases, result, service, startedAt, state, upid}: Step): StepRow {
   const time = (value: number | undefined): string | undefined =>
     value === undefined ? undefined : new Date(value).toISOString()
-  const summary =
-    result?.['backup'] ?? result?.['message'] ?? (state === 'done' ? changeOf(result) : phases?.at(-1)?.text)
+  // An update names the backup that it made first, but is summarized by what it installed.
+  const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
+  const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeOf(result) : phases?.at(-1)?.text)
   return {
     ...{service, outcome: outcome ?? state},
     ...defined({

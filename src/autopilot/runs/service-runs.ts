@@ -16,6 +16,8 @@ export interface RunOptions {
   readonly parallel: number
   /** True if the daemon has started the run. What it misses is made up for later. */
   readonly isScheduled?: boolean
+  /** The run that has started this one. It holds the lock of the service, and keeps it throughout. */
+  readonly parent?: string
   readonly signal: AbortSignal
   readonly onDone?: (service: string) => void
   /** Called with a description of the present phase, to show the progress. */
@@ -191,7 +193,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   private async step(run: string, target: Target, options: Options): Promise<Result<T, Failure>> {
     const {state} = this.autopilot
     const {name} = target
-    const started = state.startStep(run, name)
+    const started = state.startStep(run, name, options.parent)
     if (started.isErr()) {
       const {details, kind, message} = started.error
       const isMissed = this.canRepeat && options.isScheduled === true

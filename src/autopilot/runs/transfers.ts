@@ -89,8 +89,8 @@ export class Transfers {
     this.#sampleCount = 0
   }
 
-  #statusOf({passes: [pass]}: Transfer, {action, expectedBytes, name}: TransferLabel): TransferStatus {
-    if (pass === undefined) return {name, action}
+  #statusOf({passes: [pass], phase}: Transfer, {action, expectedBytes, name}: TransferLabel): TransferStatus {
+    if (pass === undefined) return {name, action: phase ?? action}
     const {bytes} = pass
     const latest = {at: this.#context.timing.now(), bytes}
     const samples = [...(this.#samples.get(pass) ?? []), latest].slice(-RATE_SAMPLES)

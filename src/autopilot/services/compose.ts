@@ -1,62 +1,85 @@
 import {posix} from 'node:path'
-import {err} from 'neverthrow'
-import {projectPaths} from '../programs/compose-files.js'
-import {readProject} from '../programs/compose.js'
+import {ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import {defined} from '../../domain/defined.js'
+import {containerCheck} from '../checks/docker.js'
+import {readApplication} from '../programs/docker/application.js'
+import {applicationPaths} from '../programs/docker/compose-files.js'
+import {discoverApplications, hasData, type DiscoveredApplication} from '../programs/docker/discovery.js'
+import {startApplication, stopApplication} from '../programs/docker/power.js'
 import {optional} from '../../domain/described.js'
 import {path} from '../settings/fields.js'
-import type {ServiceSettings} from '../settings/settings.js'
-import {fromFiles, type ServiceKind} from './kind.js'
+import {dockerRestore} from '../sources/docker/restore.js'
+import {fromFiles, type Found, type ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
-
-interface ComposeProject extends ServiceSettings {
-  readonly compose: string
-}
 
 const {backup_paths: _, ...settings} = fileSettings
 
-/** A Compose project. */
+/** A Compose project, or a container that was started with `docker run`. */
 export const compose: ServiceKind = {
   type: 'docker',
   description:
-    'A Docker Compose project. The backup of a Docker Compose project contains the project folder, the volumes and the bind mounts. The built-in health check tests that all containers are running and none is unhealthy.',
+    'A Docker Compose project, or a container that was started with `docker run`. The backup contains the volumes, the bind mounts and the project folder. The built-in health check tests that all containers are running and none is unhealthy.',
   settings: {
     ...settings,
     compose: optional(
       path,
-      'Folder or Compose file of the Docker Compose project. The service type `docker` requires the `compose` key.',
+      'Folder or Compose file of the Docker Compose project. The service type `docker` requires either `compose` or `container`.',
+    ),
+    project: optional(
+      z.string().check(z.regex(/^[a-z\d][a-z\d_-]*$/)),
+      'Name of the Docker Compose project, as in `docker compose -p`. Required if several projects were started from the `compose` folder. Default: the name in the labels of the containers.',
+    ),
+    container: optional(
+      z.string().check(z.regex(/^[A-Za-z\d][\w.-]*$/)),
+      'Name of a Docker container that was started with `docker run`. Use `container` instead of `compose`.',
     ),
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
-  // tar would restore files elsewhere if their paths contained `..`.
-  read: ({compose: place}) => ({compose: posix.resolve(String(place))}),
-  missing: ({compose: place}) =>
-    place === undefined
-      ? [{path: ['compose'], remedy: 'add the folder of the Compose project, e.g. /srv/paperless'}]
+  read: (fields) => {
+    const {compose: place, container, project} = fields as Readonly<Record<string, string | undefined>>
+    // tar would restore files elsewhere if their paths contained `..`.
+    return defined({compose: place && posix.resolve(place), container, project})
+  },
+  missing: ({compose: place, container}) =>
+    place === undefined && container === undefined
+      ? [{path: ['compose'], remedy: 'add the folder of the Compose project, e.g. /srv/paperless, or container: NAME'}]
       : [],
-  checks: ({compose: place}: ComposeProject) => [{type: 'compose', path: place}],
+  checks: ({compose: place, container, project}) => [
+    container === undefined ? {type: 'compose', path: place, ...defined({project})} : containerCheck(container),
+  ],
   finder: {
-    script: `if command -v docker >/dev/null; then
-  docker ps --all --format 'docker {{.Label "com.docker.compose.project.working_dir"}}' | sed '/^docker *$/d' | sort -u
-fi`,
-    read: (folder) => ({name: folder.slice(folder.lastIndexOf('/') + 1), settings: {compose: folder}}),
+    script: 'if docker ps --quiet >/dev/null 2>&1; then echo docker daemon; fi',
+    read: (_place, host, programs) =>
+      discoverApplications(host, programs).map((found) => found.map((application) => toService(application))),
   },
-  async power(change, {compose: place, host}: ComposeProject, {programs}) {
-    const project = await readProject({path: place, host}, programs)
-    if (project.isErr()) return err(project.error)
-    const {args, command} = project.value.program
-    const words = change === 'start' ? ['up', '--detach', '--no-recreate'] : ['stop']
-    return programs.run({command, args: [...args, ...words], host})
-  },
+  power: async (change, service, {programs}) =>
+    (change === 'start' ? startApplication : stopApplication)(service, programs),
   ...fromFiles({
-    async paths({compose: place, exclude, host, name}: ComposeProject, programs) {
-      const found = await projectPaths({path: place, host}, exclude, programs)
-      return found.mapErr((failed) => ({...failed, message: `cannot back up ${name}: ${failed.message}`}))
+    paths: async (service, programs) =>
+      new ResultAsync(readApplication(service, programs))
+        .andThen((application) => applicationPaths(application, service.exclude, programs))
+        .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
+    async warnings(service, programs) {
+      const unreadable = (await readApplication(service, programs)).unwrapOr(undefined)?.unreadable
+      if (unreadable === undefined) return []
+      return [
+        `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.failure.message}`,
+      ]
     },
     allowsDirectRead: true,
-    hookFolder: ({compose: place}: ComposeProject) => place,
-    onlyCopies: {
-      reason: 'newer files would stay in its volumes',
-      hint: 'Use --to DIR, stop the project, and replace its folders',
-    },
+    hookFolder: ({compose: place}) => place,
+    ...dockerRestore,
   }),
+}
+
+function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
+  if ('compose' in identity) return {name, settings: identity}
+  const isStopped = containers.every(({status}) => status === 'exited' || status === 'created')
+  const isStateless = !containers.some((container) => hasData(container))
+  return {
+    name,
+    settings: identity,
+    options: {...(isStateless && {backup: false}), ...(isStopped && {health_checks: []})},
+  }
 }

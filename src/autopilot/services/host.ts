@@ -21,6 +21,8 @@ export const host: ServiceKind = {
   ...fromFiles({
     paths: pathsOf,
     database: DATABASE,
+    inPlaceWarning:
+      'the configuration of packages and users that were added after the backup is moved aside, too; to restore less, use --path',
     async restorable(service, programs) {
       const paths = service.paths.length > 0 ? ok(service.paths) : await defaultPaths(service, programs)
       return paths.isErr() ? paths : ok(await withLinkTargets(paths.value, service.host, programs))

@@ -1,9 +1,10 @@
-import type {Result} from 'neverthrow'
+import type {Result, ResultAsync} from 'neverthrow'
 import type * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Hypervisor, PowerChange} from '../catalog/hypervisor.js'
 import type {Source} from '../catalog/source.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ProgramUpdate, Updater} from '../settings/update.js'
 import {fileSource} from '../sources/files.js'
@@ -22,7 +23,8 @@ export interface Missing {
 export interface Finder {
   /** Shell script that prints a line for each service: the type of the service, a space, and its name or folder. */
   readonly script: string
-  read(place: string): Found
+  /** Returns the services for a line of the script. */
+  read(place: string, host: RemoteHost | undefined, programs: Programs): ResultAsync<readonly Found[], Failure>
 }
 
 /** A service that was found on a host. */
@@ -30,8 +32,10 @@ export interface Found {
   readonly name: string
   /** The key that stores this name if the service is named differently in the config file. */
   readonly nameSetting?: string
-  /** Further settings for the config file. */
+  /** The settings that identify the service on its host. */
   readonly settings?: Fields
+  /** Further settings for the config file. */
+  readonly options?: Fields
 }
 
 /** A kind of service. Each has its own file with everything that is specific to it. */

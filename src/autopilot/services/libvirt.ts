@@ -1,3 +1,4 @@
+import {okAsync} from 'neverthrow'
 import {posix} from 'node:path'
 import * as z from 'zod/mini'
 import {optional} from '../../domain/described.js'
@@ -54,7 +55,7 @@ export const libvirt: ServiceKind = {
     script: `if command -v virsh >/dev/null; then
   virsh --connect qemu:///system --quiet list --all --name | sed '/^ *$/d; s/^/libvirt /' || exit
 fi`,
-    read: (name) => ({name, nameSetting: 'domain'}),
+    read: (name) => okAsync([{name, nameSetting: 'domain'}]),
   },
   ...fromHypervisor(libvirtGuest),
   layout: domainFiles,

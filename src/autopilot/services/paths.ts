@@ -1,11 +1,33 @@
 import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail} from '../../domain/failure.js'
-import {optional} from '../../domain/described.js'
-import {path, sshAddress, text} from '../settings/fields.js'
+import {described, optional} from '../../domain/described.js'
+import {CONSISTENCIES, ENGINE_NAMES} from '../settings/database.js'
+import {hostName, path, port, secretKeys, sshAddress, text} from '../settings/fields.js'
 import type {ServiceFiles} from '../sources/kind.js'
 import {checkPaths, withLinkTargets} from '../sources/paths.js'
 import type {Fields, Missing} from './kind.js'
+
+const database = z.strictObject({
+  engine: described(
+    z.enum(ENGINE_NAMES),
+    'The database engine. `mysql` includes MariaDB. `mongodb` and `other` need `consistency`.',
+  ),
+  path: optional(
+    path,
+    'Data directory or file of the database on the host of the service. Set either `path` or `server`.',
+  ),
+  server: optional(hostName, 'Host name of a PostgreSQL, MariaDB or MySQL server that is dumped through the network.'),
+  port: optional(port, 'Port of the `server`. Default: the standard port of the engine.'),
+  user: optional(text, 'User name for the dump. Default: the login that the container already has.'),
+  ...secretKeys('password', 'Password of the database user.'),
+  database: optional(text, 'The only database of the `server` to dump. Default: all databases.'),
+  image: optional(
+    z.string().check(z.regex(/^\w[\w./:@-]*$/)),
+    'Docker image whose programs dump the `server` and test the dump, such as `postgres:17`. Default: the programs of the host.',
+  ),
+})
+export type RawDatabase = z.infer<typeof database>
 
 /** Settings of services whose files are on a host. */
 export const fileSettings = {
@@ -15,7 +37,7 @@ export const fileSettings = {
   ),
   pre: optional(
     text,
-    'Shell command to run before the backup, for example to dump a database. If the `pre` command fails, no backup is stored.',
+    'Shell command to run before the backup, for example to export data. If the `pre` command fails, no backup is stored.',
   ),
   post: optional(text, 'Shell command to run after the backup, even if the backup failed.'),
   backup_paths: optional(
@@ -24,7 +46,15 @@ export const fileSettings = {
   ),
   sqlite: optional(
     z.string().check(z.regex(/^[\w.-]+$/)),
-    'File name of an SQLite database among the backed-up files, such as `db.sqlite3`. The autopilot uses `sqlite3` to copy the database safely while it is in use.',
+    'File name of an SQLite database that must be among the backed-up files, such as `db.sqlite3`. The backup fails without it. SQLite databases are detected and copied safely without this key.',
+  ),
+  databases: optional(
+    z.array(database),
+    'Databases that cannot be detected, such as a server on another host, and logins for those that need one.',
+  ),
+  consistency: optional(
+    z.enum(CONSISTENCIES),
+    'Whether to `pause` or `stop` the containers or the systemd unit of a database that cannot be dumped, while its files are copied. If the service has no known database, it is interrupted while all of its files are read.',
   ),
   exclude: optional(
     z.array(text),
@@ -37,15 +67,15 @@ export const fileSettings = {
 }
 
 /** Returns a problem if a service has no `backup_paths` although it is backed up. */
-export function missingPaths({backup, backup_paths: paths}: Fields): readonly Missing[] {
-  const isListed = Array.isArray(paths) && paths.length > 0
+export function missingPaths({backup, backup_paths: paths, databases}: Fields): readonly Missing[] {
+  const isListed = [paths, databases].some((list) => Array.isArray(list) && list.length > 0)
   return backup === false || isListed ? [] : [{path: ['backup_paths'], remedy: 'list the folders to back up'}]
 }
 
 /** The files of services whose `backup_paths` are in the config file. */
 export const listedFiles: ServiceFiles = {
   paths: async (service, programs) =>
-    service.paths.length === 0
+    service.paths.length === 0 && service.databases === undefined
       ? fail('config-invalid', `${service.name} has no backup_paths`, {hint: 'List the folders to back up'})
       : checkPaths(service, service.paths, programs),
   // A folder that is gone is created again.

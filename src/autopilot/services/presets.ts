@@ -16,7 +16,7 @@ export function withoutPreset<T extends object>(service: T & {readonly type?: un
   const preset = PRESETS.get(service.type)
   if (preset === undefined) return service
   const {sqlite, type} = preset
-  return 'compose' in service
+  return 'compose' in service || 'container' in service
     ? {...(sqlite !== undefined && {sqlite}), ...service, type: 'docker'}
     : {...preset, ...service, type}
 }

@@ -1,5 +1,9 @@
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
 import {unitCheck} from '../checks/systemd.js'
+import type {Programs} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import type {RestoreSteps} from '../sources/kind.js'
 import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings, listedFiles, missingPaths} from './paths.js'
 
@@ -15,7 +19,19 @@ export const systemd: ServiceKind = {
   missing: missingPaths,
   read: ({name, unit = name}) => ({unit: String(unit)}),
   checks: ({unit}: UnitService) => [unitCheck(unit)],
-  ...fromFiles(listedFiles),
+  ...fromFiles({...listedFiles, stop: stopUnit}),
   power: (change, {host, unit}: UnitService, {programs}) =>
     programs.run({command: 'systemctl', args: [change, '--', unit], host}),
+}
+
+/** On a new host, the unit may not be installed yet. That does not prevent the restore of its files. */
+async function stopUnit(
+  {host, unit}: UnitService,
+  programs: Programs,
+): Promise<Result<RestoreSteps['start'], Failure>> {
+  const systemctl = (action: string) => programs.run({command: 'systemctl', args: [action, '--', unit], host})
+  const stopped = await systemctl('stop')
+  if (stopped.isOk()) return ok(() => new ResultAsync(systemctl('start')).map(() => []))
+  if (stopped.error.kind === 'unreachable' || (await systemctl('is-active')).isOk()) return err(stopped.error)
+  return ok(() => okAsync([`${unit} was not started: ${stopped.error.message}`]))
 }

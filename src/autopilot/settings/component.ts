@@ -1,3 +1,5 @@
+import type {DatabaseSummary} from './database.js'
+
 /** One disk, mount, volume, path or database of a service. It is either in the backup, or excluded for a reason. */
 export interface Component {
   /** `scsi0`, `/srv/photos` */
@@ -14,6 +16,9 @@ export interface Component {
   readonly identity?: string
   /** Set if it is normal for the component to be empty or to disappear, as for a Docker volume that was never used. */
   readonly mayBeEmpty?: true
+  readonly database?: DatabaseSummary
+  /** Set for a dump that the `pre` hook writes. */
+  readonly dump?: DumpRecord
   /** Why the component is not in the backup. */
   readonly leftOut?: string
   /** Set if the autopilot excludes the component by design, so that there is nothing to report. */
@@ -22,6 +27,18 @@ export interface Component {
   readonly problem?: string
   /** How to include the component in the next backup, or how to solve its problem. */
   readonly remedy?: string
+}
+
+/** The history of a dump, from which the next backup learns whether to expect it. Both counts stop at 2. */
+export interface DumpRecord {
+  /** Number of backups for which the hook has written it. */
+  readonly writes: number
+  /** Number of consecutive backups among them. Once it is 2, every backup expects a new dump. */
+  readonly streak: number
+  /** Modification time of its newest file, in seconds since 1970, by the clock of the host. */
+  readonly modifiedAt?: number
+  /** `pg-dump`, `tar` and so on. Absent if the contents were not recognized. */
+  readonly format?: string
 }
 
 /** Returns a sentence about a component that is not in a backup. */

@@ -2,6 +2,7 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {Retention} from '../../domain/backup/retention.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
+import type {Consistency, DeclaredDatabase} from './database.js'
 import type {Drill} from './drill.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from './health-check.js'
@@ -45,8 +46,14 @@ export interface ServiceSettings {
   readonly volatile?: readonly string[]
   /** File name pattern of the SQLite databases among the files. */
   readonly sqlite?: string
+  readonly databases?: readonly DeclaredDatabase[]
+  readonly consistency?: Consistency
   /** Folder or file of the Compose project. Only for `docker`. */
   readonly compose?: string
+  /** Name of the Compose project, if several were started from `compose`. */
+  readonly project?: string
+  /** Name of a container that was started with `docker run`. Only for `docker`, instead of `compose`. */
+  readonly container?: string
   /** Plugin that writes the files to back up, and restores them. Only for `plugin`. */
   readonly plugin?: Plugin
   /** Name of the virtual machine in libvirt. Only for `libvirt`. */

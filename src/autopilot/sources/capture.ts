@@ -1,21 +1,24 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async, Payload} from '../catalog/payload.js'
 import type {Receipt} from '../catalog/records.js'
 import type {CaptureContext, Captured, Capturer} from '../catalog/source.js'
+import {isWithin} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
+import type {DatabasePlan} from '../settings/database.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {dumpComponents, hookOutputs} from './dumps.js'
-import {fileSet, missingTools} from './file-set/file-set.js'
+import {databasePlans, withDatabases} from './databases.js'
+import {dumpComponents} from './dumps.js'
+import {missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
 import type {ServiceFiles} from './kind.js'
 import {leftOutComponents} from './left-out.js'
-import {allowsDirectRead, withPacking, type Packing} from './packing.js'
+import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
 import {checkPaths} from './paths.js'
 import {rootComponents} from './roots.js'
 import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
-import {tarStream} from './tar-stream.js'
 import {removeLeftovers} from './temporary.js'
 
 type Use<T> = (payload: Payload) => Async<T>
@@ -47,12 +50,13 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     return safeTry(async function* () {
       const selection = yield* selectFiles(service, files, autopilot)
       const components = yield* componentsOf(selection, earlier, preStartedAt)
-      return withPacking(service, files, {programs, run, selection}, (packing) =>
-        offer(selection, packing, use).map((value) => {
-          const databases = packing.databases.filter((name) => !selection.paths.includes(name)).map((name) => ({name}))
-          return {value, components: [...components, ...databases], warnings: []}
-        }),
+      const sources = {service, files, selection, programs}
+      const previous = earlier[0] && (earlier[0].components ?? [])
+      const {components: databases, ...used} = yield* withDatabases(sources, {previous, run}, (overlay) =>
+        offer(selection, overlay, use),
       )
+      const warnings = (await files.warnings?.(service, programs)) ?? []
+      return ok({...used, components: merged(components, databases), warnings})
     })
   }
 
@@ -67,27 +71,29 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const {components: roots, realPaths} = yield* rootComponents(service, selection, previous, programs)
       const hasHook = startedAt !== undefined
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
-      const outputs = hasHook ? yield* hookOutputs(service, startedAt, programs) : []
-      const known = {hookOutputs: outputs, previous, realPaths}
-      const leftOut = yield* leftOutComponents(service, selection, known, autopilot)
+      const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
       // If a name occurs twice, the later entry says more: a backed-up path may be the signing key, for example.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
 
   /** Passes the files to `use` in every form that is available. */
-  function offer<T>({exclude, excludedPaths, paths}: Selection, packing: Packing, use: Use<T>): Async<T> {
-    const stream = tarStream(packing.program, programs)
-    const isDirect = allowsDirectRead(service, files) && packing.databases.length === 0
-    if (!isDirect && files.hasDiskImages === true) return use({stream})
-    const single = isDirect ? {tree: {paths, exclude, excludedPaths}} : {fileSet: fileSet(packing.selection, programs)}
+  function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>): Async<T> {
+    const payload = payloadOf(service, files, selection, overlay, programs)
+    if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
     return safeTry(async function* () {
-      const used = await use({stream, ...single})
+      const used = await use(payload)
       // A path that disappears while single files are read causes only a warning, or with restic 0.14 nothing at all.
-      const checked = await checkPaths(service, paths, programs)
+      const checked = await checkPaths(service, selection.paths, programs)
       if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
       return used
     })
+  }
+
+  function databases(): Async<DatabasePlan[]> {
+    return selectFiles(service, files, autopilot).andThen((selection) =>
+      databasePlans({service, files, selection, programs}),
+    )
   }
 
   async function limitation(): Promise<string | undefined> {
@@ -98,6 +104,21 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   return {
     check: () => new ResultAsync(files.paths(service, programs)).map(() => undefined),
     whyNoFileSet: limitation,
+    ...(files.write === undefined && files.hasDiskImages !== true && {databases}),
     capture,
   }
+}
+
+/** A path that holds only a dumped database is empty in the backup. If its disk is gone, the database is reported as missing. */
+function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
+  const directories = databases.flatMap(({paths = []}) => paths)
+  const paths = components.map((component): Component => {
+    const {name} = component
+    if (directories.some((directory) => isWithin(directory, name))) return {...component, mayBeEmpty: true}
+    const file = databases.find((database) => database.name === name)
+    return file === undefined
+      ? component
+      : {...component, ...defined({database: file.database, problem: file.problem, remedy: file.remedy})}
+  })
+  return [...paths, ...databases.filter(({name}) => !paths.some((component) => component.name === name))]
 }

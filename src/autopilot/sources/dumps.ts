@@ -1,55 +1,58 @@
 import {posix} from 'node:path'
-import {ok, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 import type {Async} from '../catalog/payload.js'
 import type {Receipt} from '../catalog/records.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin, query} from '../programs/paths.js'
 import type {Programs} from '../programs/program.js'
-import {isListed, listingProgram} from '../programs/tar.js'
+import {exactly, isListed, listingProgram} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {query} from './paths.js'
+import {findDamage, identify, type Contents} from './hook-dumps/contents.js'
+import {
+  componentsOf,
+  EXCLUDED,
+  knownDumps,
+  MISPLACED,
+  type CheckedDump,
+  type FoundFile,
+  type KnownDump,
+} from './hook-dumps/history.js'
+import {hasArchiveName, hasDumpName, isDatabaseDump, isTemporary, likelihoodOf, undated} from './hook-dumps/names.js'
 import type {Selection} from './selection.js'
 
-/** Prints the text of those arguments that are scripts. $0: the working directory of `pre`, or a file in it */
-const SCRIPTS = `cd "$0" 2>/dev/null || cd "\${0%/*}"; for file; do
-case $file in '~/'*) file=$HOME/\${file#'~/'} ;; esac
-[ -f "$file" ] && case $file in *.sh) ;; *) head -c 2 -- "$file" | grep -q '^#!' ;; esac && head -c 65536 -- "$file"
-printf '\\0'
-done 2>/dev/null`
-/** Prints those arguments that are files written after the time $0, except for empty files and programs. */
-const OUTPUTS = `for file; do
-case $file in '~/'*) file=$HOME/\${file#'~/'} ;; /*) ;; *) file=./$file ;; esac
-find "$file" -maxdepth 0 -type f -newermt "@$0" -size +0 ! -perm /111 -exec readlink -fz -- {} + 2>/dev/null
-done; true`
-/** Prints the modification time, size and path of the files that match a find expression. */
-const FIND = `find "$@" -type f -printf '%T@ %s %p\\0' 2>/dev/null; true`
+const PRINT = String.raw`-type f -printf '%T@ %s %D:%i %p\0' 2>/dev/null; true`
+/** Prints the files that match a find expression. */
+const FIND = `find "$@" ${PRINT}`
+/**
+ * Prints the files that a hook may have written by mistake: those in its working directory, in the home folder and in the arguments.
+ * $0: the working directory, or a file in it, $1: minimum modification time
+ */
+const FIND_MISPLACED = `cd "$0" 2>/dev/null || cd "\${0%/*}"; since=$1; shift
+find "$(pwd -P)" "$HOME" "$@" -maxdepth 1 -newermt "@$since" -size +0 ${PRINT}`
+/** Waits a moment, and prints the inodes that processes have open for writing, then the files in the arguments. */
+const FIND_AGAIN = String.raw`sleep 1
+find /proc/[0-9]*/fd -maxdepth 1 -type l -perm -200 -exec stat -L --printf '%d:%i\0' {} + 2>/dev/null
+find "$@" -maxdepth 0 ${PRINT}`
 
-/** The clock of a file server may be this far behind. */
+/** Linux takes the times of files from a clock that lags by up to this much. */
+const TICK_SECONDS = 0.01
+/** The clock of a file server may be this far behind. That is tolerated for known dumps. */
 const CLOCK_TOLERANCE_SECONDS = 60
-/** A dump that is not written for every backup is stale at this age. That allows for monthly dumps. */
-const MAX_AGE_SECONDS = 32 * 86_400
-/** Stored receipts contain this text, so it must not change. */
-const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
+/** Limit the work for a hook that exports thousands of files. Each file costs a few processes. */
+const MAX_NAMED_FILES = 500
+const MAX_OTHER_FILES = 100
+/** With more dumps than this in one folder, each is probably a table, and they share a component. */
+const MAX_DUMPS_PER_FOLDER = 10
 
-/** The size of an empty dump in bytes, by file extension. A compressed one still has a header. */
-const EMPTY_BYTES = {'sql|dump|archive': 0, 'bz2|lz4|zst': 15, 't?gz': 20, xz: 32}
-/** Other files that a hook names may be written at any time, such as the database that `sqlite3` copies. */
-const DUMP = new RegExp(`\\.(?:${Object.keys(EMPTY_BYTES).join('|')}|bak|tar|zip)$`)
-/** Names that certainly belong to dumps. `$name.gz` could also be a log that was just rotated. */
-const UNAMBIGUOUS = /^[^*]*$|^[^.]*[a-z]|\.(?:archive|dump|sql)\b/i
-const WORD_SEPARATOR = /[\s'"`;|&<>()=]+/
-/** Variables and command substitutions in a shell word. */
-const SUBSTITUTION = /\$\([^()\n]*\)|`[^`\n]*`|\$\{[^}\n]*\}|\$\w+/g
-/** Dates with or without a time, and seconds since 1970. */
-const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g
-
-interface DumpFile {
-  readonly path: string
-  /** Name of its component, which is the same every day: `/srv/app/db-*.sql`. */
-  readonly name: string
+interface File extends FoundFile {
   readonly sizeBytes: number
-  /** Seconds since the start of `pre`. Negative for an older file. */
-  readonly writtenAfter: number
+  readonly inode: string
+}
+
+interface Dump extends File, CheckedDump {
+  readonly known: KnownDump | undefined
+  /** Absent if the host lacks the program to decompress it. */
+  readonly contents: Contents | undefined
 }
 
 export interface DumpContext {
@@ -61,148 +64,156 @@ export interface DumpContext {
 }
 
 /**
- * Returns a component for each database dump that `pre` writes, or used to write. Dumps are recognized by the file names in the
- * hook and in the scripts that it calls. They may be renamed at any time, so they have `mayBeEmpty` and report their own problems.
+ * Returns a component for each dump that `pre` has written, or wrote for earlier backups. Dumps are recognized by their contents
+ * and read to their end on the host. A damaged, empty or stale dump has a `problem`. Fails only if the host cannot run a program.
  */
 export function dumpComponents(
-  service: ServiceSettings,
+  {host}: ServiceSettings,
   selection: Selection,
   {earlier, hookFolder = '.', startedAt}: DumpContext,
   programs: Programs,
 ): Async<Component[]> {
-  return safeTry(async function* () {
-    const {host, pre = ''} = service
-    const scripts = yield* query(SCRIPTS, [hookFolder, ...pre.split(WORD_SEPARATOR)], host, programs)
-    const commands = [pre, ...scripts].join('\n')
-    const patterns = dumpPatterns(commands)
-    if (patterns.length === 0) return ok([])
+  const where = {host, programs}
+  const known = knownDumps(earlier, selection.paths)
+  const rootOf = (path: string): string | undefined => selection.paths.find((root) => isWithin(path, root))
 
-    const byName = patterns.flatMap((pattern) => ['-o', '-name', pattern]).slice(1)
-    const records = yield* query(FIND, ['sh', ...selection.paths, '(', ...byName, ')'], host, programs)
-    const nameOf = componentNamer(commands, patterns, selection.paths)
-    const files = records.flatMap((record): DumpFile[] => {
-      const [, time, size, path = ''] = /^(\S+) (\d+) (.*)$/s.exec(record) ?? []
-      const name = nameOf(path)
-      return name === undefined ? [] : [{path, name, sizeBytes: Number(size), writtenAfter: Number(time) - startedAt}]
+  function isFromHook({modifiedAt}: File, before?: KnownDump): boolean {
+    // Some filesystems store only whole seconds.
+    if (modifiedAt >= (Number.isInteger(modifiedAt) ? Math.floor(startedAt) : startedAt) - TICK_SECONDS) return true
+    return before !== undefined && modifiedAt > Math.max(before.modifiedAt ?? 0, startedAt - CLOCK_TOLERANCE_SECONDS)
+  }
+
+  function findFiles(): Async<File[]> {
+    if (selection.paths.length === 0) return okAsync([])
+    const byName = known.flatMap(({name}) => ['-o', '-path', exactly(name).replaceAll(String.raw`\*`, '*')])
+    const args = ['sh', ...selection.paths, '(', '-newermt', `@${Math.floor(startedAt) - 1}`, ...byName, ')']
+    return query(FIND, args, host, programs).map((records) => parseFiles(records))
+  }
+
+  /** Returns the dumps among the files that were written while `pre` ran, and the new versions of known dumps. */
+  function recognize(files: readonly File[]): Async<Dump[]> {
+    const changed = files.flatMap((file) => {
+      const name = undated(file.path, rootOf(file.path) ?? '')
+      const before = known.find((dump) => dump.name === name) ?? known.find((dump) => dump.matches(file.path))
+      const isNew = isFromHook(file, before) || file.modifiedAt > (before?.modifiedAt ?? Infinity)
+      return isNew ? [{...file, name: before?.name ?? name, known: before, isFromHook: isFromHook(file, before)}] : []
     })
-    const fresh = newDumps(files)
-    const written = [...new Set(fresh.map(({name}) => name))]
-    const writtenPaths = fresh.map(({path}) => path)
-    const excluded = yield* excludedAmong(writtenPaths, service, selection, programs)
+    const largestFirst = changed.sort((a, b) => b.sizeBytes - a.sizeBytes)
+    const isNamed = (file: (typeof changed)[number]): boolean =>
+      file.known !== undefined || hasDumpName(file.path) || hasArchiveName(file.path)
+    const candidates = [
+      ...largestFirst.filter((file) => isNamed(file)).slice(0, MAX_NAMED_FILES),
+      ...largestFirst.filter((file) => !isNamed(file)).slice(0, MAX_OTHER_FILES),
+    ]
+    return identify(pathsOf(candidates), where).map((identified) =>
+      candidates.flatMap((file, index): Dump[] => {
+        const contents = identified[index]
+        const likelihood = likelihoodOf(file.path, rootOf(file.path) ?? '/', contents)
+        if (likelihood === 'no' && file.known === undefined) return []
+        return [{...file, contents, format: contents?.format?.name, isLikely: likelihood === 'likely'}]
+      }),
+    )
+  }
 
-    // A dated dump may continue in another folder, such as that of the next month.
-    const hasMoved = (name: string): boolean =>
-      posix.basename(name).includes('*') && written.some((other) => posix.basename(other) === posix.basename(name))
-    const skipped = [...new Set(earlier[0]?.components?.map(({name}) => name))]
-      .filter((name) => patterns.includes(posix.basename(name)) && !written.includes(name) && !hasMoved(name))
-      .filter((name) => selection.paths.some((root) => root !== name && isWithin(name, root)))
+  /** Returns the paths that the exclusions of the service match. */
+  function excludedAmong(paths: readonly string[]): Async<readonly string[]> {
+    return safeTry(async function* () {
+      const isInExcludedPath = (file: string): boolean => selection.excludedPaths.some((path) => isWithin(file, path))
+      if (paths.length === 0 || selection.exclude.length === 0)
+        return ok(paths.filter((file) => isInExcludedPath(file)))
+      // Exit code 2 means that a file has vanished, which is no reason to stop the backup.
+      const listed = yield* await programs.run(listingProgram({...selection, host}, paths), {accepted: [0, 1, 2]})
+      return ok(paths.filter((file) => isInExcludedPath(file) || !isListed(file, listed)))
+    })
+  }
+
+  /** Adds the problems of dumps. A file that is still being written belongs to the application, unless `pre` is known to write it. */
+  function check(dumps: readonly Dump[]): Async<Dump[]> {
+    return safeTry(async function* () {
+      const readable = dumps.flatMap(({contents, known: before, path}) =>
+        contents === undefined ? [] : [{path, contents, hadFormat: before?.format !== undefined}],
+      )
+      const problems = yield* findDamage(readable, where)
+      const problemOf = new Map(readable.map(({path}, index) => [path, problems[index]]))
+      const checked = dumps.map((dump) => ({...dump, problem: problemOf.get(dump.path)}))
+      const doubtful = checked.filter((dump) => dump.problem !== undefined && !(dump.isLikely && dump.known?.writes))
+      if (doubtful.length === 0) return ok(checked)
+
+      const records = yield* query(FIND_AGAIN, ['sh', ...pathsOf(doubtful)], host, programs)
+      const now = parseFiles(records)
+      const isUnchanged = ({modifiedAt, path, sizeBytes}: Dump): boolean =>
+        now.some((file) => file.path === path && file.modifiedAt === modifiedAt && file.sizeBytes === sizeBytes)
+      const inUse = new Set(doubtful.filter((dump) => records.includes(dump.inode) || !isUnchanged(dump)))
+      const kept = checked.filter((dump) => !inUse.has(dump) || dump.known !== undefined)
+      return ok(kept.map((dump) => (inUse.has(dump) ? {...dump, problem: undefined, isFromHook: false} : dump)))
+    })
+  }
+
+  /** Returns the dumps outside of the backed-up paths. If the backup has a dump, a new one elsewhere is only an intermediate file. */
+  function findMisplaced(hasDump: boolean): Async<string[]> {
+    return safeTry(async function* () {
+      const reported = (earlier[0]?.components ?? []).filter(({leftOut}) => leftOut === MISPLACED).map(({name}) => name)
+      if (hasDump && reported.length === 0) return ok([])
+      const records = yield* query(
+        FIND_MISPLACED,
+        [hookFolder, String(Math.floor(startedAt) - 1), ...reported],
+        host,
+        programs,
+      )
+      const outside = parseFiles(records).filter((file) => isFromHook(file) && rootOf(file.path) === undefined)
+      const paths = pathsOf(outside).slice(0, MAX_OTHER_FILES)
+      const identified = yield* identify(paths, where)
+      return ok(
+        paths.filter((path, index) => reported.includes(path) || (!hasDump && isDatabaseDump(path, identified[index]))),
+      )
+    })
+  }
+
+  return safeTry(async function* () {
+    const found = yield* findFiles()
+    const dumps = withSharedNames(yield* recognize(found))
+    const excludedPaths = yield* excludedAmong(pathsOf(dumps))
+    const checked = yield* check(dumps.filter(({path}) => !excludedPaths.includes(path)))
+    const excluded = dumps
+      .filter((dump) => excludedPaths.includes(dump.path) && !checked.some(({name}) => name === dump.name))
+      .filter((dump) => dump.known !== undefined || isDatabaseDump(dump.path, dump.contents))
+      .map(({name}) => name)
+    const misplaced = yield* findMisplaced(dumps.some(({isLikely}) => isLikely))
+
+    const expected = known.filter(({name}) => !excluded.includes(name))
+    const included = componentsOf({known: expected, checked, found, startedAt, isFirstBackup: earlier.length === 0})
+    const remedy = 'change its path in pre'
     return ok([
-      ...written.map((name) => writtenDump(name, fresh, excluded)),
-      ...skipped.map((name) => skippedDump(name, files, earlier)),
+      ...included.map((component) => (selection.paths.includes(component.name) ? asRoot(component) : component)),
+      ...[...new Set(excluded)].map((name): Component => ({name, mayBeEmpty: true, leftOut: EXCLUDED, remedy})),
+      ...misplaced.map((name) => ({name, leftOut: MISPLACED, remedy})),
     ])
   })
 }
 
-/** Returns the real paths of the dumps that `pre` names and has just written, wherever they are. */
-export function hookOutputs({host, pre = ''}: ServiceSettings, startedAt: number, programs: Programs): Async<string[]> {
-  const words = pre.split(WORD_SEPARATOR).filter((word) => DUMP.test(word) && !word.startsWith('-'))
-  return query(OUTPUTS, [String(startedAt - 1), ...words], host, programs)
+function parseFiles(records: readonly string[]): File[] {
+  const files = [...new Set(records)].flatMap((record): File[] => {
+    const [, time, size, inode = '', path] = /^(\S+) (\d+) (\S+) (\/.*)$/s.exec(record) ?? []
+    return path === undefined ? [] : [{path, inode, sizeBytes: Number(size), modifiedAt: Number(time)}]
+  })
+  return files.filter(({path}) => !isTemporary(path))
 }
 
-/** Returns the file names of the dumps in shell commands: `app-*.sql` for `app-$(date +%F).sql`. */
-function dumpPatterns(commands: string): string[] {
-  // Shell globs name files that already exist, such as old dumps to delete.
-  const literal = commands.replaceAll('*', '?')
-  const expanded = literal.replaceAll(/["']/g, '').replaceAll(SUBSTITUTION, '*')
-  const words = [literal, expanded].flatMap((text) => text.split(WORD_SEPARATOR))
-  const names = words.map((word) => posix.basename(word).replaceAll(/\*+/g, '*'))
-  return [...new Set(names)].filter((name) => DUMP.test(name) && /^[\w*][\w*.-]*$/.test(name) && UNAMBIGUOUS.test(name))
+function pathsOf(files: readonly FoundFile[]): string[] {
+  return files.map(({path}) => path)
 }
 
-/** Returns a function that names the component of a dump file, with `*` for dated folders and for shell substitutions. */
-function componentNamer(
-  commands: string,
-  patterns: readonly string[],
-  roots: readonly string[],
-): (file: string) => string | undefined {
-  const namedFolders = new Set(commands.split(WORD_SEPARATOR).flatMap((word) => word.split('/').slice(0, -1)))
-  // A number that appears in the commands is not a date, such as the version in postgresql/16.
-  const undated = (folder: string): string =>
-    /^\d[\d_.-]*$/.test(folder) && !namedFolders.has(folder) ? '*' : folder.replaceAll(DATE, '*')
-  const matches = (name: string, pattern: string): boolean =>
-    new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name)
-  return (file) => {
-    const root = roots.find((candidate) => isWithin(file, candidate))
-    const name = posix.basename(file)
-    const pattern = patterns.includes(name) ? name : patterns.find((candidate) => matches(name, candidate))
-    if (root === undefined || root === file || pattern === undefined) return undefined
-    const folders = posix.dirname(posix.relative(root, file)).split('/')
-    return posix.join(root, ...folders.map((folder) => undated(folder)), pattern)
-  }
-}
-
-/** Returns the dumps that this run of `pre` wrote. Of files that differ only in their date, the last one counts. */
-function newDumps(files: readonly DumpFile[]): DumpFile[] {
-  const recent = files.filter(({writtenAfter}) => writtenAfter > -CLOCK_TOLERANCE_SECONDS)
-  // If a component has a file that is certainly new, a slightly older one is from the previous backup.
-  const certain = new Set(recent.filter(({writtenAfter}) => writtenAfter > 0).map(({name}) => name))
-  const own = recent.filter(({name, writtenAfter}) => writtenAfter > 0 || !certain.has(name))
-  const sorted = own.toSorted((a, b) => (a.path < b.path ? -1 : 1))
-  return [...new Map(sorted.map((file) => [file.path.replaceAll(DATE, '*'), file])).values()]
-}
-
-/** Returns the files that the exclusions of the service match. */
-function excludedAmong(
-  files: readonly string[],
-  {host}: ServiceSettings,
-  selection: Selection,
-  programs: Programs,
-): Async<readonly string[]> {
-  return safeTry(async function* () {
-    const isInExcludedPath = (file: string): boolean => selection.excludedPaths.some((path) => isWithin(file, path))
-    if (files.length === 0 || selection.exclude.length === 0) return ok(files.filter((file) => isInExcludedPath(file)))
-    // Exit code 2 means that a file has vanished, which is no reason to stop the backup.
-    const listed = yield* await programs.run(listingProgram({...selection, host}, files), {accepted: [0, 1, 2]})
-    return ok(files.filter((file) => isInExcludedPath(file) || !isListed(file, listed)))
+function withSharedNames(dumps: readonly Dump[]): Dump[] {
+  const sharedName = ({name}: Dump): string => `${posix.dirname(name)}/*${posix.extname(name)}`
+  return dumps.map((dump) => {
+    const siblings = dumps.filter((other) => sharedName(other) === sharedName(dump))
+    // Without an extension, the shared name would match every file in the folder.
+    const isShared = siblings.length > MAX_DUMPS_PER_FOLDER && posix.extname(dump.name) !== ''
+    return isShared && dump.known === undefined ? {...dump, name: sharedName(dump)} : dump
   })
 }
 
-function writtenDump(name: string, dumps: readonly DumpFile[], excluded: readonly string[]): Component {
-  const included = dumps.filter((dump) => dump.name === name && !excluded.includes(dump.path))
-  if (included.length === 0) {
-    return {name, mayBeEmpty: true, leftOut: 'pre writes it to an excluded path', remedy: 'change its path in pre'}
-  }
-
-  return {
-    name,
-    mayBeEmpty: true,
-    ...(name.includes('*') && {paths: included.map(({path}) => path)}),
-    ...(included.some((dump) => isEmpty(dump)) && {problem: 'the dump is empty', remedy: 'check the command in pre'}),
-  }
-}
-
-function isEmpty({path, sizeBytes}: DumpFile): boolean {
-  return Object.entries(EMPTY_BYTES).some(
-    ([extensions, bytes]) => sizeBytes <= bytes && new RegExp(`\\.(?:${extensions})$`).test(path),
-  )
-}
-
-/** Describes a dump that `pre` did not write this time. That is a problem unless the dump is known to be an occasional one. */
-function skippedDump(name: string, files: readonly DumpFile[], earlier: readonly Receipt[]): Component {
-  const [newest] = files.filter((file) => file.name === name).sort((a, b) => b.writtenAfter - a.writtenAfter)
-  const history = earlier.slice(0, 2).map(({components = []}) => components.filter((entry) => entry.name === name))
-  const wasWritten = (entries: readonly Component[]): boolean =>
-    entries.length > 0 && entries.every(({leftOut, problem}) => leftOut !== NOT_WRITTEN && problem !== NOT_WRITTEN)
-  const isDaily = history.every((entries) => wasWritten(entries))
-  const wasStale = history[0]?.some(({problem}) => problem === NOT_WRITTEN) === true
-  // Scripts delete old dated dumps, but a dump with a fixed name should always be there.
-  const isOverdue = newest === undefined ? !name.includes('*') : -newest.writtenAfter > MAX_AGE_SECONDS
-  if (!isDaily && !wasStale && !isOverdue) return {name, mayBeEmpty: true, leftOut: NOT_WRITTEN, isIntended: true}
-  return {
-    name,
-    mayBeEmpty: true,
-    ...(newest !== undefined && newest.path !== name && {paths: [newest.path]}),
-    problem: NOT_WRITTEN,
-    remedy: 'check the command in pre',
-  }
+/** A dump that is itself a backed-up path must not disappear unnoticed. */
+function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
+  return component
 }

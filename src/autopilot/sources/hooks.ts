@@ -33,10 +33,12 @@ export function withHooks<T>(
 
   function prepareAndRead(): Async<T> {
     return safeTry(async function* () {
-      const clock = service.pre === undefined ? '' : yield* await programs.run({command: 'date', args: ['+%s'], host})
+      const clock =
+        service.pre === undefined ? '' : yield* await programs.run({command: 'date', args: ['+%s.%N'], host})
       yield* await runHook('pre', programs)
       if (files.freeze !== undefined) yield* await files.freeze(service, programs)
-      return read(Number(clock) || undefined)
+      // Without GNU date, the clock has whole seconds followed by other text.
+      return read(Number.parseFloat(clock) || undefined)
     })
   }
 

@@ -1,9 +1,32 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import type {ImageOf, Metadata} from '../databases/restore.js'
 import type {Programs} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
+
+/** The steps around the files of a restore in place. Each of them can be repeated. */
+export interface RestoreSteps {
+  /** The paths that the restore replaces: each one as the backup names it, and where it is on the host now. */
+  readonly roots: ReadonlyMap<string, string>
+  /** Paths of the backup that are skipped on purpose, except for the roots inside them. `start` returns a warning for each. */
+  readonly kept?: readonly string[]
+  readonly imageOf?: ImageOf
+  /** Stops everything that uses the roots. */
+  stop(): Async<void>
+  /** Starts the service as the backup recorded it, and returns warnings. */
+  start(): Async<readonly string[]>
+}
+
+/** What a restore in place would do, as far as that is known without reading the backup. */
+export interface RestorePreview {
+  /** The names of the containers that are stopped. */
+  readonly stopped: readonly string[]
+  readonly replaced: readonly string[]
+  readonly warnings: readonly string[]
+}
 
 /** Describes how one kind of service is backed up and restored as files. */
 export interface ServiceFiles {
@@ -14,16 +37,18 @@ export interface ServiceFiles {
    * from the backup. Default: `paths`.
    */
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
+  /** Returns what a backup of `paths` may lack. */
+  warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /** True if a destination may read the discovered `paths` without tar. That is always allowed for `backup_paths`. */
   readonly allowsDirectRead?: boolean
   /** True if the files are disk images. They are large and change daily, so a stream is cheaper than reading them one by one. */
   readonly hasDiskImages?: boolean
-  /** Path of an SQLite database that is always in use. If it is one of the `paths`, it is copied with sqlite3. */
+  /** Path of an SQLite database that is always in use. It must not disappear from the backups. */
   readonly database?: string
   /** Returns the hint for a backup that contains files outside of `restorable`. */
   foreignHint?(service: ServiceSettings): string
   /** Returns the working directory of the hooks, or a file in it. Default: the user's home folder. */
-  hookFolder?(service: ServiceSettings): string
+  hookFolder?(service: ServiceSettings): string | undefined
   /** Keeps the files unchanged while they are read. `thaw` always runs afterwards, even if `freeze` failed. */
   readonly freeze?: Step
   readonly thaw?: Step
@@ -31,8 +56,23 @@ export interface ServiceFiles {
   write?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Restores the service from a folder with the files that `write` produced. */
   putBack?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<void, Failure>>
-  /** Why an in-place restore is never possible, and what to do instead. */
-  readonly onlyCopies?: {readonly reason: string; readonly hint: string}
+  /** Returns the files, by name, that describe the service in `METADATA_FOLDER` of its backup. */
+  describe?(service: ServiceSettings, programs: Programs): Async<ReadonlyMap<string, string>>
+  /**
+   * Prepares a restore in place from the files of `describe`, without stopping or overwriting anything. Replaces `restorable`.
+   * @param storedPaths the components in the receipt of the backup
+   */
+  prepareRestore?(
+    service: ServiceSettings,
+    backup: {readonly metadata: Metadata; readonly storedPaths: readonly string[]},
+    programs: Programs,
+  ): Async<RestoreSteps>
+  /** Describes the restore that `prepareRestore` would prepare. Changes nothing. */
+  previewRestore?(service: ServiceSettings, storedPaths: readonly string[], programs: Programs): Async<RestorePreview>
+  /** Stops a service without `prepareRestore` for a restore in place. Returns the step that starts it again. */
+  stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
+  /** What the user should know before confirming a restore in place. */
+  readonly inPlaceWarning?: string
   /** Fails if an in-place restore is not possible on this host. */
   readonly checkInPlace?: Step
   /** Run before and after an in-place restore. */

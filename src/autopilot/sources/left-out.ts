@@ -1,11 +1,11 @@
 import {ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {isSystemPath, isWithin, outermost} from '../programs/compose-project.js'
+import {isSystemPath} from '../programs/docker/compose-project.js'
+import {isWithin, outermost, query} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {filesBesideBackups} from './backup-folders.js'
-import {query} from './paths.js'
 import type {Selection} from './selection.js'
 
 /** Prints the paths that exist and are not empty. */
@@ -23,15 +23,13 @@ interface Known {
   readonly realPaths: readonly string[]
   /** The components of the previous backup. */
   readonly previous: readonly Component[]
-  /** The dumps named in the `pre` hook that it has written. */
-  readonly hookOutputs: readonly string[]
 }
 
 /** Returns the data that belongs to a service but is not in its backup, each with the reason. */
 export function leftOutComponents(
   service: ServiceSettings,
   selection: Selection,
-  {hookOutputs, previous, realPaths}: Known,
+  {previous, realPaths}: Known,
   {programs, settings}: Autopilot,
 ): Async<Component[]> {
   return safeTry(async function* () {
@@ -54,7 +52,6 @@ export function leftOutComponents(
     const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
     // Links in discovered paths, such as volumes, may be meant to be resolved inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
-    const misplaced = [...new Set(hookOutputs)].filter((file) => isOutside(file))
     const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
 
     return ok([
@@ -65,7 +62,6 @@ export function leftOutComponents(
       }),
       ...explain(abandoned, {leftOut: NO_LONGER_USED}),
       ...explain(summarize(linked), {leftOut: 'there is only a symbolic link to it', remedy: 'add it to backup_paths'}),
-      ...explain(misplaced, {leftOut: 'pre writes it to another folder', remedy: 'change its path in pre'}),
     ])
   })
 }

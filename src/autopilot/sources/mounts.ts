@@ -1,8 +1,10 @@
+import {ok} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import type {Async} from '../catalog/payload.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin, query} from '../programs/paths.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import {missingDisks, mountedDisks} from '../state/backup-folder.js'
-import {query} from './paths.js'
 
 const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 
@@ -20,4 +22,14 @@ export function disksOf(host: RemoteHost | undefined, paths: readonly string[], 
     mounted: mountedDisks(mounts),
     missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk)),
   }))
+}
+
+/** Fails with `refused` if writing to the paths would fill the mount point of a missing disk. */
+export function checkDisks(host: RemoteHost | undefined, paths: readonly string[], programs: Programs): Async<void> {
+  return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
+    if (unmounted === undefined) return ok()
+    return fail('refused', `no disk is mounted in ${unmounted}, although /etc/fstab has one`, {
+      hint: `To mount it: mount ${shellWord(unmounted)}. If the disk no longer exists, remove it from /etc/fstab`,
+    })
+  })
 }

@@ -1,55 +1,51 @@
-import {posix} from 'node:path'
-import {withCleanup, type Async} from '../catalog/payload.js'
-import type {Program, Programs} from '../programs/program.js'
+import {METADATA_FOLDER} from '../catalog/metadata.js'
+import type {Payload} from '../catalog/payload.js'
+import {isWithin} from '../programs/paths.js'
+import type {Programs} from '../programs/program.js'
 import {packingProgram} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {FileSetSelection} from './file-set/file-set.js'
+import {fileSet} from './file-set/file-set.js'
 import type {ServiceFiles} from './kind.js'
 import type {Selection} from './selection.js'
-import {copyDatabases, packingWithCopies, type DatabaseSearch} from './sqlite-copies.js'
-import {temporaryFolder} from './temporary.js'
+import {tarStream} from './tar-stream.js'
 
-export interface Packing {
-  /** Writes the files to stdout as a tar archive. */
-  readonly program: Program
-  /** The same files, for a destination that reads them one by one. */
-  readonly selection: FileSetSelection
-  /** The SQLite databases that the archive contains as consistent copies. */
-  readonly databases: readonly string[]
+/** Files that were staged on the service's host for this backup. `folder + path` is stored as `path`. */
+export interface Overlay {
+  readonly folder: string
+  /** Files or whole directories, none inside another. Each replaces the original at its path. No exclusion applies to them. */
+  readonly paths: readonly string[]
+  /** Originals that are left out. They may be backed-up paths, or lie below them. */
+  readonly omitted: readonly string[]
 }
 
 /** True if a destination such as restic may read the files itself, instead of a tar archive of them. */
-export function allowsDirectRead({host, paths, sqlite}: ServiceSettings, files: ServiceFiles): boolean {
-  return host === undefined && sqlite === undefined && (paths.length > 0 || files.allowsDirectRead === true)
+export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceFiles): boolean {
+  return host === undefined && (paths.length > 0 || files.allowsDirectRead === true)
 }
 
-/** Copies the SQLite databases of a service, passes its tar program to `use`, and deletes the copies afterwards. */
-export function withPacking<T>(
+/** Returns the selected files, with the overlay applied, in every form that is available. Nothing is read yet. */
+export function payloadOf(
   service: ServiceSettings,
   files: ServiceFiles,
-  {programs, run, selection}: {readonly programs: Programs; readonly run: string; readonly selection: Selection},
-  use: (packing: Packing) => Async<T>,
-): Async<T> {
-  const {host, name} = service
-  const {exclude, excludedPaths, paths} = selection
-  const search = databaseSearch(service, files, paths)
-  if (search === undefined) {
-    const plain = {exclude, excludedPaths, host, paths}
-    return use({program: packingProgram(plain, excludedPaths), selection: plain, databases: []})
+  selection: Selection,
+  overlay: Overlay,
+  programs: Programs,
+): Payload {
+  const replaced = [...overlay.paths, ...overlay.omitted]
+  const staged = overlay.paths.length === 0 ? undefined : {folder: overlay.folder, paths: overlay.paths}
+  const paths = selection.paths.filter((root) => !replaced.some((path) => isWithin(root, path)))
+  const hidden = staged === undefined ? replaced : [...replaced, staged.folder]
+  const skipped = hidden.filter((path) => paths.some((root) => isWithin(path, root)))
+  const originals = {paths, exclude: selection.exclude, excludedPaths: [...selection.excludedPaths, ...skipped]}
+
+  const packed = {...originals, host: service.host, staged}
+  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
+  // restic can add a folder at the top of a snapshot, but it cannot replace a file within a directory that it reads.
+  const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
+  const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
+  return {
+    stream,
+    ...(isDirect && {tree}),
+    ...(files.hasDiskImages !== true && {fileSet: fileSet(packed, programs)}),
   }
-
-  const folder = temporaryFolder(run, name)
-  const used = copyDatabases(service, search, folder, programs).andThen((databases) =>
-    use({...packingWithCopies({...service, paths}, excludedPaths, databases, folder), databases}),
-  )
-  return withCleanup(used, () => programs.run({command: 'rm', args: ['-rf', folder], host}))
-}
-
-function databaseSearch(
-  {sqlite}: ServiceSettings,
-  {database}: ServiceFiles,
-  paths: readonly string[],
-): DatabaseSearch | undefined {
-  if (database !== undefined && paths.includes(database)) return {name: posix.basename(database), paths: [database]}
-  return sqlite === undefined ? undefined : {name: sqlite, paths}
 }

@@ -1,6 +1,7 @@
-import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import type {Async} from '../catalog/payload.js'
+import {query, tagged} from '../programs/paths.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
@@ -8,25 +9,6 @@ const LOCATE = `for file; do
 if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
 elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
 done`
-
-/**
- * Runs a shell script on a host, and returns the records that it prints. A NUL ends each record, because file names may contain
- * line breaks. The first argument is `$0`.
- */
-export function query(
-  script: string,
-  args: readonly string[],
-  host: RemoteHost | undefined,
-  programs: Programs,
-): Async<string[]> {
-  const printed = new ResultAsync(programs.run({command: 'sh', args: ['-c', script, ...args], host}))
-  return printed.map((text) => text.split('\0').slice(0, -1))
-}
-
-/** Returns the records that begin with a tag and a space, without both. */
-export function tagged(records: readonly string[], tag: string): string[] {
-  return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
-}
 
 /** Returns the paths that do not exist on a host, and the targets of those that are symbolic links. */
 export function locate(

@@ -1,28 +1,34 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../autopilot.js'
-import {withCleanup, type Async, type Payload, type Stream} from '../catalog/payload.js'
+import {METADATA_FOLDER} from '../catalog/metadata.js'
+import {withCleanup, type Async, type Payload} from '../catalog/payload.js'
 import type {Restored, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../catalog/restorer.js'
 import {shortBackupId, UNSIGNED} from '../catalog/selection.js'
-import {isWithin} from '../programs/compose-project.js'
+import {DUMPS} from '../databases/manifest.js'
+import {isWithin} from '../programs/paths.js'
 import type {Programs} from '../programs/program.js'
-import {absoluteName, listTar, unpackingProgram, type ArchivedFile} from '../programs/tar.js'
+import {unpackingProgram} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {AutopilotState} from '../state/state.js'
-import {disksOf} from './mounts.js'
+import {withPreview} from './in-place/preview.js'
+import {reportOf, type Outcome, type Report} from './in-place/report.js'
+import {restoreFiles} from './in-place/restore.js'
+import {restorableOf, type Context} from './in-place/steps.js'
+import {lastRestore, undoRestore} from './in-place/undo.js'
+import {checkDisks} from './mounts.js'
 import type {ServiceFiles} from './kind.js'
-import {scopeOf, tarOfPart, withLocalCopy, type Scope} from './restore-part.js'
+import {tarOfPart} from './restore-part.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
 
 /** The JSON output of a file restore. */
-export interface RestoredFiles {
+export interface RestoredFiles extends Report {
   readonly service: string
   readonly backup: string
   readonly time: string
@@ -34,20 +40,17 @@ export interface RestoredFiles {
   readonly path?: string
   readonly files?: number
   readonly sizeBytes?: number
-}
-
-interface Context {
-  readonly service: ServiceSettings
-  readonly files: ServiceFiles
-  readonly programs: Programs
-  readonly state: AutopilotState
+  /** Folder with the database dumps, after a restore to another folder. */
+  readonly dumps?: string
+  /** ID of the restore that was undone. */
+  readonly undone?: string
 }
 
 type Wanted = Pick<RestoreRequest, 'backup' | 'part'>
 
 /** Restores a service that is backed up as files, from any destination. */
 export function fileRestorer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Restorer {
-  const context = {service, files, programs: autopilot.programs, state: autopilot.state}
+  const context = {service, files, autopilot}
   // Plugins and virtual machines take their files back only as a whole.
   const isIndivisible = files.putBack !== undefined || files.afterRestore !== undefined
   return {
@@ -56,9 +59,11 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
       asNewGuest: false,
       hasFiles: true,
       ...(!isIndivisible && {partInPlace: true}),
-      ...defined({notInPlace: files.onlyCopies}),
+      ...(files.prepareRestore !== undefined && {startsService: true}),
     },
-    planRestore: (request) => checkRequest(context, request).map(() => planOf(service, request)),
+    planRestore: (request) =>
+      checkRequest(context, request).andThen(() => withPreview(planOf(context, request), context, request)),
+    ...(files.putBack === undefined && {lastRestore: () => lastRestore(context)}),
     restore: (request) =>
       restore(context, request).mapErr((failed) =>
         autopilot.signal.aborted ? interruption(service, request, failed) : failed,
@@ -84,31 +89,44 @@ export function isEmptyOrNew(folder: string): boolean {
   }
 }
 
-function planOf(service: ServiceSettings, request: RestoreRequest): RestorePlan {
-  const {backup, part, target} = request
+function planOf({files, service}: Context, request: RestoreRequest): RestorePlan {
+  const {backup, part, target, undo} = request
   const preview = resultOf(service, request)
   const id = shortBackupId(backup.id)
   if (target !== undefined) return {preview, text: `would restore ${id} to ${target}`, warnings: []}
   const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this computer'}`
+  const isStopped =
+    part === undefined && (files.prepareRestore ?? files.stop ?? files.beforeRestore ?? files.putBack) !== undefined
+  const warnings = isStopped ? [] : [`the restore does not stop ${service.name}; stop it first if it uses these files`]
+  if (undo !== undefined) {
+    const text = `would put back ${originals} from before the restore ${undo}, and move the present ones aside`
+    return {preview, text, warnings, confirmation: {question: `Undo the restore of ${id}?`}}
+  }
+
   const origin = backup.from === undefined ? '' : ` from ${backup.from}`
   const amount = part === undefined ? '' : `${counted(part.files, 'file')} (${formatSize(part.sizeBytes)}) from `
   return {
     preview,
-    text: `would restore ${amount}${id} over ${originals}`,
-    warnings:
-      part === undefined ? [] : [`the restore does not stop ${service.name}; stop it first if it uses these files`],
+    text: `would restore ${amount}${id} over ${originals}${files.putBack === undefined ? ', and move newer files aside' : ''}`,
+    warnings: part === undefined && files.inPlaceWarning !== undefined ? [files.inPlaceWarning] : warnings,
     confirmation: {question: `Overwrite ${originals} with the backup ${id}${origin}?`},
   }
 }
 
-function resultOf({name}: ServiceSettings, {backup: {from, id, time}, part, target}: RestoreRequest): RestoredFiles {
+function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFiles {
+  const {
+    backup: {from, id, time},
+    part,
+    target,
+    undo,
+  } = request
   return {
     service: name,
     backup: id,
     time: new Date(time).toISOString(),
     ...defined({from, path: part?.path}),
     target: target ?? part?.path ?? '/',
-    ...defined({files: part?.files, sizeBytes: part?.sizeBytes}),
+    ...defined({files: part?.files, sizeBytes: part?.sizeBytes, undone: undo}),
   }
 }
 
@@ -125,23 +143,13 @@ function checkRequest(context: Context, request: RestoreRequest): Async<void> {
 }
 
 function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest): Async<void> {
-  const {files, programs, service} = context
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
   return safeTry(async function* () {
-    if (files.onlyCopies !== undefined) {
-      const {hint, reason} = files.onlyCopies
-      return fail('not-supported', `cannot restore ${service.name} in place: ${reason}`, {hint})
-    }
-
     if (files.checkInPlace !== undefined) yield* await files.checkInPlace(service, programs)
-    const roots = (await rootsOf(context)).unwrapOr([])
-    const [unmounted] = (yield* disksOf(service.host, roots, programs)).missing
-    if (unmounted !== undefined) {
-      return fail('refused', `no disk is mounted in ${unmounted}, although /etc/fstab has one`, {
-        hint: `To mount it: mount ${shellWord(unmounted)}. If the disk no longer exists, remove it from /etc/fstab`,
-      })
-    }
-
-    if (part !== undefined) yield* scopeOf(part.path, yield* await rootsOf(context), service, programs)
+    const roots = await restorableOf(context).unwrapOr([])
+    yield* checkDisks(service.host, roots, programs)
+    if (part !== undefined) yield* checkPart(context, part.path, yield* restorableOf(context))
     const {from, id, state} = backup
     if (isNamed || (from === undefined && state !== 'unknown')) return ok()
     return fail('refused', from === undefined ? `${id} ${UNSIGNED}` : `${service.name} has only backups from ${from}`, {
@@ -150,26 +158,37 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
   })
 }
 
-/** Returns the folders and files that a restore in place may write to. */
-function rootsOf({files, programs, service}: Context): Promise<Result<readonly string[], Failure>> {
-  return files.restorable?.(service, programs) ?? files.paths(service, programs)
+/** Fails with `refused` if a part is not within the folders of the service, and contains none of them. */
+function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
+  const hint = 'Restore it to another folder with --to DIR'
+  if (isWithin(chosen, METADATA_FOLDER))
+    return fail('refused', `cannot restore ${chosen} in place: it exists only in the backup`, {hint})
+  const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
+  return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }
 
 function restore(context: Context, request: RestoreRequest): Async<Restored & RestoredFiles> {
-  const {programs, service} = context
-  const {backup, part, target} = request
+  const {autopilot, service} = context
+  const {backup, part, target, undo} = request
+  const result = resultOf(service, request)
+  const id = shortBackupId(backup.id)
+  const what = part === undefined ? id : `${part.path} from ${id}`
+  const done = `${service.name}: ${undo === undefined ? 'restored' : 'undid the restore of'} ${what}`
   return safeTry(async function* () {
     // A recorded restore may run long after it was planned.
     yield* checkRequest(context, request)
-    const payload = yield* request.open()
-    if (target === undefined) yield* restoreInPlace(context, payload, request)
-    else yield* extract(payload, {backup}, target, programs).mapErr((failed) => withSalvageHint(failed, target))
+    if (target === undefined) {
+      const outcome = yield* restoreInPlace(context, request)
+      const {lines = [], ...details} = outcome === undefined ? {} : reportOf(outcome, service)
+      return ok({...result, ...details, summary: [done, ...lines].join('\n')})
+    }
 
-    const onlyPath = service.paths.length === 1 ? service.paths[0]! : ''
-    const where = target === undefined ? '' : ` to ${path.join(target, onlyPath)}`
-    const id = shortBackupId(backup.id)
-    const what = part === undefined ? id : `${part.path} from ${id}`
-    return ok({...resultOf(service, request), summary: `${service.name}: restored ${what}${where}`})
+    const payload = yield* request.open()
+    yield* extract(payload, {backup}, target, autopilot.programs).mapErr((failed) => withSalvageHint(failed, target))
+    const summary = `${done} to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`
+    const dumps = path.join(target, METADATA_FOLDER, DUMPS)
+    if (!fs.existsSync(dumps) || isEmptyOrNew(dumps)) return ok({...result, summary})
+    return ok({...result, dumps, summary: `${summary}\nthe databases are dumps in ${dumps}`})
   })
 }
 
@@ -178,7 +197,7 @@ export function extract(payload: Payload, {backup, part}: Wanted, folder: string
   return safeTry(async function* () {
     const wasEmpty = isEmptyOrNew(folder)
     yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {recursive: true, mode: 0o700}))
-    if (payload.snapshot?.files !== undefined) return payload.snapshot.files.extract(folder, part?.path)
+    if (payload.snapshot?.files !== undefined) return payload.snapshot.files.extract(folder, part && [part.path])
 
     const stream = yield* tarOfPart(payload, backup.id, part)
     const unpacked = await pipeInto(stream, unpackingProgram(folder, undefined), programs)
@@ -194,89 +213,23 @@ function withSalvageHint(failed: Failure, folder: string): Failure {
   return {...failed, hint: `What could be read is in ${folder}, but some of its files are incomplete`}
 }
 
-function restoreInPlace(context: Context, payload: Payload, wanted: Wanted): Async<void> {
-  const {backup} = wanted
-  const {files, programs, service} = context
+function restoreInPlace(context: Context, request: RestoreRequest): Async<Outcome | undefined> {
+  const {backup, undo} = request
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  if (undo !== undefined) return undoRestore(context, undo)
   return safeTry(async function* () {
+    const payload = yield* request.open()
     if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
-    if (files.putBack === undefined) {
-      yield* overwrite(context, payload, wanted)
-    } else {
-      const folder = yield* emptyFolder(`restore-${path.basename(backup.run)}`, service.name, programs)
-      const restored = extract(payload, {backup}, folder, programs).andThen(() =>
-        new ResultAsync(files.putBack!(service, folder, programs)).mapErr(asPartial),
-      )
-      yield* withCleanup(restored, () => discardFolder(folder, programs))
-    }
+    if (files.putBack === undefined) return restoreFiles(context, payload, request)
 
-    if (files.afterRestore !== undefined) yield* await files.afterRestore(service, programs)
-    return ok()
-  })
-}
-
-/** Overwrites the original files, but only after all of their data has been read and checked. */
-function overwrite(context: Context, payload: Payload, {backup, part}: Wanted): Async<void> {
-  const {programs, service} = context
-  return safeTry(async function* () {
-    const roots = yield* await rootsOf(context)
-    const scope = yield* part === undefined
-      ? okAsync({roots, missing: []})
-      : scopeOf(part.path, roots, service, programs)
-    if (payload.snapshot?.files !== undefined) {
-      const write = yield* payload.snapshot.files.prepareOverwrite(scope.roots, part?.path)
-      return write().mapErr(asPartial)
-    }
-
-    const unpack = (stream: Stream): Async<void> =>
-      guardPaths(context, stream, scope, part?.path).andThen((parents) =>
-        pipeInto(stream, unpackingProgram('/', service.host, parents), programs).mapErr(asPartial),
-      )
-    const stream = yield* tarOfPart(payload, backup.id, part)
-    return part === undefined ? unpack(stream) : withLocalCopy(stream, part, context, unpack)
-  })
-}
-
-/**
- * Fails with `refused` if extracting an archive would write outside of the roots. Returns the archive's directories above the roots.
- * tar would reset their owner and mode, and replace them if they are symbolic links.
- * @param expected a path that the archive must contain
- */
-function guardPaths(
-  {files, service}: Context,
-  stream: Stream,
-  {missing, roots}: Scope,
-  expected: string | undefined,
-): Async<string[]> {
-  return safeTry(async function* () {
-    const found: {outside?: string | undefined; hasExpected?: boolean} = {}
-    const parents = new Set<string>()
-    yield* stream.read((bytes) =>
-      listTar(bytes, (file) => {
-        found.outside ??= escapingName(file, roots)
-        found.hasExpected ||= expected === undefined || isWithin(file.path, expected)
-        if (file.type === 'directory' && isAbove(file.path, roots)) parents.add(file.path)
-      }),
+    const folder = yield* emptyFolder(`restore-${path.basename(backup.run)}`, service.name, programs)
+    const restored = extract(payload, {backup}, folder, programs).andThen(() =>
+      new ResultAsync(files.putBack!(service, folder, programs)).mapErr(asPartial),
     )
-    if (found.outside !== undefined) return err(foreignFile(found.outside, service.name, files.foreignHint?.(service)))
-    if (expected !== undefined && found.hasExpected !== true) return fail('not-found', `the backup has no ${expected}`)
-    // tar would create such a folder with the wrong owner and mode.
-    const unknown = missing.find((folder) => !parents.has(folder))
-    if (unknown !== undefined)
-      return fail('refused', `${unknown} no longer exists`, {hint: `Restore it too: --path ${shellWord(unknown)}`})
-    return ok([...parents].filter((folder) => !missing.includes(folder)))
+    yield* withCleanup(restored, () => discardFolder(folder, programs))
+    return ok(undefined)
   })
-}
-
-function isAbove(folder: string, roots: readonly string[]): boolean {
-  return roots.some((root) => isWithin(root, folder)) && !roots.some((root) => isWithin(folder, root))
-}
-
-function escapingName({link, path: name, type}: ArchivedFile, roots: readonly string[]): string | undefined {
-  // A hard link to a file outside of the roots would let a later entry write to that file.
-  const names = type === 'link' && link !== undefined ? [name, absoluteName(link)] : [name]
-  const isAllowed = (candidate: string): boolean =>
-    type === 'directory' || roots.some((root) => isWithin(candidate, root))
-  return names.find((candidate) => candidate.split('/').includes('..') || !isAllowed(candidate))
 }
 
 function asPartial(failed: Failure): RestoreFailure {

@@ -1,12 +1,11 @@
 import {ok, safeTry} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Async} from '../catalog/payload.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin, query} from '../programs/paths.js'
 import type {Programs} from '../programs/program.js'
 import type {Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {disksOf} from './mounts.js'
-import {query} from './paths.js'
 import type {Selection} from './selection.js'
 
 /**

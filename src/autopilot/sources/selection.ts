@@ -1,12 +1,12 @@
 import {ok, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
+import {DISPLACED_FOLDER} from '../catalog/metadata.js'
 import type {Async, FileTree} from '../catalog/payload.js'
-import {isWithin} from '../programs/compose-project.js'
+import {isWithin, query, tagged} from '../programs/paths.js'
 import {exactly} from '../programs/tar.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
 import type {ServiceFiles} from './kind.js'
-import {query, tagged} from './paths.js'
 import {mirrorFolder} from './temporary.js'
 
 /**
@@ -36,7 +36,8 @@ export interface Selection extends FileTree {
 export function selectFiles(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Async<Selection> {
   return safeTry(async function* () {
     const {installation, programs, settings} = autopilot
-    const {exclude, host} = service
+    const {host} = service
+    const exclude = [...service.exclude, DISPLACED_FOLDER]
     const isLocal = host === undefined
     const paths = yield* await files.paths(service, programs)
     const folders = isLocal ? await backupFolders(settings) : []
@@ -45,7 +46,8 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
 
     // Wildcards match differently in find, so only plain paths are skipped.
     const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
-    const pruning = skipped.flatMap((file) => ['-path', exactly(file), '-prune', '-o'])
+    const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', exactly(file)])]
+    const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
     const keys = tagged(records, 'key')

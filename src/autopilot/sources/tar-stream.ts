@@ -1,6 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {sinkFailure, type Sink, type Stream} from '../catalog/payload.js'
+import {startWithoutInput} from '../programs/long-command.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../programs/program.js'
 import type {Chunks} from '../programs/streams.js'
 import {withoutProcessIds} from '../programs/tar-format.js'
@@ -63,8 +64,7 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
 }
 
 function start(program: Program, programs: Programs): Running {
-  const running = programs.start(program)
-  running.process.stdin.end()
+  const running = startWithoutInput(program, programs)
   // Node discards the unread output of a program that exits, unless there is a listener. The sink may start reading late.
   running.process.stdout.on('readable', () => {})
   return running

@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import type {AvailableUpdate} from '../settings/update.js'
+import type {AvailableUpdate, Sighting} from '../settings/update.js'
 import type {KnownGuest} from '../settings/known-guest.js'
 import type {Outcome} from '../settings/run.js'
 import {defined} from '../../domain/defined.js'
@@ -261,11 +261,16 @@ export class AutopilotState {
     return [...this.activeRuns()].some((run) => this.step(run, service) !== undefined)
   }
 
-  /** Locks a service for this process, and returns its step as it was before. */
-  startStep(run: string, service: string): Result<Step, Failure> {
+  /**
+   * Locks a service for this process, and returns its step as it was before.
+   * @param parent a run of this process whose lock the step may use
+   */
+  startStep(run: string, service: string, parent?: string): Result<Step, Failure> {
     return this.transaction(() => {
       const before = this.step(run, service) ?? {service, state: 'planned'}
-      return this.#lock(run, service).map(() => {
+      const isLent = parent !== undefined && this.busy().get(service) === parent
+      const locked: Result<void, Failure> = isLent ? ok() : this.#lock(run, service)
+      return locked.map(() => {
         this.database.run(
           "update steps set state = 'started', started_at = coalesce(started_at, ?) where run = ? and service = ?",
           ...[this.now(), run, service],
@@ -322,7 +327,7 @@ export class AutopilotState {
     this.unlock(run, service)
   }
 
-  /** Records the available updates of a service. Returns true if any of them is new. */
+  /** Records the available updates of a service. Returns true if any of them is new, not counting those that are waiting. */
   putUpdates(service: string, found: readonly AvailableUpdate[]): boolean {
     const known = new Set(
       this.updates()
@@ -330,13 +335,22 @@ export class AutopilotState {
         ?.map((one) => JSON.stringify(one)),
     )
     this.database.run('insert or replace into updates values (?, ?, ?)', service, JSON.stringify(found), this.now())
-    return found.some((one) => !known.has(JSON.stringify(one)))
+    return found.some((update) => update.state !== 'waiting' && !known.has(JSON.stringify(update)))
   }
 
   /** Returns the updates that the last check found, by service. */
   updates(): Map<string, readonly AvailableUpdate[]> {
     const rows = this.database.all('select service, found from updates')
     return new Map(rows.map((row) => [String(row['service']), parseList<AvailableUpdate>(row['found'])]))
+  }
+
+  /** Returns when the pending updates of a service were first seen. */
+  sightings(service: string): Sighting[] {
+    return parseList<Sighting>(this.database.get('select seen from sightings where service = ?', service)?.['seen'])
+  }
+
+  setSightings(service: string, sightings: readonly Sighting[]): void {
+    this.database.put('sightings', {service, seen: JSON.stringify(sightings)})
   }
 
   /** Returns the guests that are services because of `guests: all` in an autopilot file. */

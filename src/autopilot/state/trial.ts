@@ -48,7 +48,7 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['scans', 'findings', 'histories'])
     database.run(`delete from ${table} where file = ? and service ${IN_NAMES}`, file, names)
   database.run(`delete from runs where id ${IN_NAMES} and id not in (select run from steps)`, runs)
-  database.run(`delete from updates where service ${IN_NAMES}`, names)
+  for (const table of ['updates', 'sightings']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
   database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)
   database.run(`delete from subjects where name ${IN_NAMES} and file = ?`, names, file)
   database.run(`delete from outbox where service ${IN_NAMES} and created_at >= ? and sent_at is null`, names, since)

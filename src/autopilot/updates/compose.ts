@@ -1,14 +1,25 @@
 import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import {containerProblems, keptImageMark, keptImages, newImageMark} from '../programs/compose-project.js'
+import {
+  containerProblems,
+  keptImageMark,
+  keptImages,
+  newImageMark,
+  waitingImages,
+  type ComposeService,
+  type Container,
+} from '../programs/docker/compose-project.js'
 import {timeOfRun} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {Applied, AvailableUpdate, Updater, WayBack} from '../settings/update.js'
+import type {AgedUpdates, AgeRule, Applied, AvailableUpdate, Updater, RollbackPoint} from '../settings/update.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Clock} from '../../domain/time/clock.js'
-import {containersOf, parsed, readProject, runDocker, type ComposeProject} from '../programs/compose.js'
+import {containersOf, readProject, type ComposeProject} from '../programs/docker/compose.js'
+import {parsed, runDocker} from '../programs/docker/containers.js'
+import {checkRecreatable} from '../programs/docker/drift.js'
 import type {Programs} from '../programs/program.js'
+import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 
 /** Maximum time to wait for containers to start. Docker itself ends the start after the time set in the image. */
 const START_MS = 900_000
@@ -16,13 +27,33 @@ const POLL_MS = 1000
 
 /** Prints the id of each image, or an empty line if the image does not exist. */
 const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
-/** Pulls images. Its arguments are names and platforms in turn. */
-const PULL = 'while [ $# -gt 0 ]; do docker pull --quiet --platform "$2" "$1" || exit; shift 2; done'
+/**
+ * Pulls images. Its arguments are names and platforms in turn. An image from `docker build` or `docker load` may be in no registry,
+ * so its name is printed instead of failing.
+ */
+const PULL = `while [ $# -gt 0 ]; do
+  if ! docker pull --quiet --platform "$2" "$1" >/dev/null; then
+    [ "$(docker image inspect --format '{{len .RepoDigests}}' "$1" 2>/dev/null)" = 0 ] || { echo "cannot pull $1" >&2; exit 1; }
+    echo "$1"
+  fi
+  shift 2
+done`
+const PULL_HINT =
+  'Check the network and docker login. To skip this image, set pull_policy: never for it in the Compose file'
 const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
 /** Deletes images that have no name and are not used by any container. */
 const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
+/** Makes the given image IDs the only tags of the repository $1. Removing the last tag of an image deletes it. */
+const KEEP_ONLY = `repository=$1; shift
+for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
+for tag in $(docker image ls --format '{{.Tag}}' "$repository"); do
+  case " $* " in
+    *" sha256:$tag "*) ;;
+    *) docker image rm "$repository:$tag" >/dev/null 2>&1 || true ;;
+  esac
+done`
 
 /** Prints the services whose containers share the network, IPC or processes of a container that does not exist any more. */
 const ORPHANS = `label=com.docker.compose
@@ -43,23 +74,21 @@ const imagesSchema = z.array(
   z.object({Id: z.string(), Config: z.nullish(z.object({Labels: z.nullish(z.record(z.string(), z.string()))}))}),
 )
 
-/** An image of a Compose project, with the ids of its newest and its earlier version. */
-interface ChangedImage {
-  readonly name: string
-  readonly newest: string
-  readonly old: string
-}
-
 /** Updates the containers of a Compose project to the newest images in their registries. */
 export class ComposeUpdates implements Updater {
   readonly #host
   #project: ComposeProject | undefined
   #pulled: ReadonlyMap<string, string> | undefined
+  /** The names of the images that came from no registry, and could not be pulled. */
+  #local: readonly string[] = []
+  #changed: readonly ChangedImage[] = []
   /** Start times of the containers at the last `probe`. */
   #starts: string | undefined
+  /** The services that ran before the update. If a new version exits with 0, it has not become a one-shot container. */
+  #servers: readonly (string | undefined)[] = []
 
   constructor(
-    private readonly service: Pick<ServiceSettings, 'compose' | 'host' | 'name' | 'update'>,
+    private readonly service: Pick<ServiceSettings, 'compose' | 'host' | 'name' | 'project' | 'update'>,
     private readonly programs: Programs,
     private readonly clock: Clock,
   ) {
@@ -69,25 +98,40 @@ export class ComposeUpdates implements Updater {
   async available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const project = await this.#read()
     if (project.isErr()) return err(project.error)
-    const pulled = await this.#pull(project.value)
-    if (pulled.isErr()) return err(pulled.error)
     const containers = await containersOf(project.value, this.programs)
     if (containers.isErr()) return err(containers.error)
-    const changed = [...pulled.value].flatMap(([name, newest]) => {
+    const pulled = await this.#pull(project.value, containers.value)
+    if (pulled.isErr()) return err(pulled.error)
+    this.#changed = [...pulled.value].flatMap(([name, newest]) => {
       const users = project.value.services.filter(({image}) => image === name).map((service) => service.name)
-      const old = containers.value.find(({image, service}) => users.includes(service) && image !== newest)
+      const old = containers.value.find(({image, service = ''}) => users.includes(service) && image !== newest)
       return old === undefined ? [] : [{name, newest, old: old.image}]
     })
-    return this.#described(changed)
+    const described = await this.#described(this.#changed)
+    return described.map((updates) => [...updates, ...uncheckedImages(project.value, containers.value, this.#local)])
   }
 
-  async keep(run: string): Promise<Result<WayBack | undefined, Failure>> {
-    const project = await this.#read()
+  async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
+    const existing = await this.#ids(rule.sightings.map(({version}) => version).filter((id) => /^sha256:\w+$/.test(id)))
+    if (existing.isErr()) return err(existing.error)
+    const current = this.#changed.flatMap(({newest, old}) => [newest, old])
+    const versions = await this.#versions([...existing.value.values(), ...current])
+    if (versions.isErr()) return err(versions.error)
+    const {sightings, updates} = ageImages(this.#changed, versions.value, rule)
+    // Without a tag of its own, a waiting image would be deleted as soon as a newer one is pulled.
+    const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
+    const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
+    return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
+  }
+
+  async keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
+    const project = await this.#readRecreatable()
     if (project.isErr()) return err(project.error)
     const containers = await containersOf(project.value, this.programs)
     if (containers.isErr()) return err(containers.error)
     if (containers.value.length === 0) return ok(undefined)
-    const marks = new Map(containers.value.map(({image, service}) => [this.#mark(service, run), image]))
+    this.#servers = containers.value.filter(({status}) => status === 'running').map(({service}) => service)
+    const marks = new Map(containers.value.map(({image, service = ''}) => [this.#mark(service, run), image]))
     const known = await this.#ids([...marks.keys()])
     if (known.isErr()) return err(known.error)
     // If an interrupted attempt of this run has already marked images, those are from before the update, and must be kept.
@@ -95,10 +139,10 @@ export class ComposeUpdates implements Updater {
     return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#wayBack(run))
   }
 
-  async apply(run: string): Promise<Result<Applied, Failure>> {
-    const project = await this.#read()
+  async apply(run: string, _again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
+    const project = await this.#readRecreatable()
     if (project.isErr()) return err(project.error)
-    const pulled = this.#pulled === undefined ? await this.#pull(project.value) : ok(this.#pulled)
+    const pulled = await this.#imagesToStart(project.value, only)
     if (pulled.isErr()) return err(pulled.error)
     const started = await this.#start(project.value, pulled.value)
     const updates = started.isErr() ? err(started.error) : await this.#changes(project.value, run)
@@ -115,7 +159,10 @@ export class ComposeUpdates implements Updater {
     for (;;) {
       const containers = await containersOf(project.value, this.programs)
       if (containers.isErr()) return err(containers.error)
-      const problems = containerProblems(project.value.services, containers.value)
+      const judged = containers.value.map((container) =>
+        this.#servers.includes(container.service) ? {...container, isFinishedJob: false} : container,
+      )
+      const problems = containerProblems(project.value.services, judged)
       if (problems.length === 0 || problems.some(({state}) => state !== 'starting') || this.clock.now() > deadline) {
         const before = this.#starts
         this.#starts = containers.value.map(({startedAt}) => startedAt).join(' ')
@@ -130,8 +177,8 @@ export class ComposeUpdates implements Updater {
     }
   }
 
-  async rollBack({run}: WayBack): Promise<Result<void, Failure>> {
-    const project = await this.#read()
+  async rollBack({run}: RollbackPoint): Promise<Result<void, Failure>> {
+    const project = await this.#readRecreatable()
     if (project.isErr()) return err(project.error)
     const {services} = project.value
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
@@ -147,7 +194,7 @@ export class ComposeUpdates implements Updater {
     if (containers.isErr()) return err(containers.error)
     const ids = new Set(kept.value.values())
     const other = containers.value.find(
-      ({image, service}) => kept.value.has(this.#mark(service, run)) && !ids.has(image),
+      ({image, service = ''}) => kept.value.has(this.#mark(service, run)) && !ids.has(image),
     )
     return other === undefined
       ? ok(undefined)
@@ -158,7 +205,7 @@ export class ComposeUpdates implements Updater {
         )
   }
 
-  async waysBack(): Promise<Result<readonly WayBack[], Failure>> {
+  async waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return (await this.#marks('*')).map((marks) =>
       [...new Set(marks.map((mark) => mark.slice(mark.lastIndexOf(':') + 1)))]
         .map((run) => this.#wayBack(run))
@@ -166,7 +213,7 @@ export class ComposeUpdates implements Updater {
     )
   }
 
-  async forget({run}: WayBack): Promise<Result<void, Failure>> {
+  async forget({run}: RollbackPoint): Promise<Result<void, Failure>> {
     const marks = await this.#marks(run)
     if (marks.isErr()) return err(marks.error)
     if (marks.value.length === 0) return ok(undefined)
@@ -176,20 +223,49 @@ export class ComposeUpdates implements Updater {
     return removed.isErr() ? err(removed.error) : this.#discard([...ids.value.values()])
   }
 
+  /** Fails with `conflict` if new containers would not get the data and the variables of the present ones. */
+  async #readRecreatable(): Promise<Result<ComposeProject, Failure>> {
+    return (await this.#read()).asyncAndThen((project) => checkRecreatable(project, this.programs).map(() => project))
+  }
+
   async #read(): Promise<Result<ComposeProject, Failure>> {
     if (this.#project !== undefined) return ok(this.#project)
-    const read = await readProject({path: this.service.compose ?? '', host: this.#host}, this.programs)
+    const {compose: path = '', project} = this.service
+    const read = await readProject({path, project, host: this.#host}, this.programs)
     if (read.isOk()) this.#project = read.value
     return read
+  }
+
+  /** Returns the image ID for each name. With `only`, other names keep their running image, wherever their tag points. */
+  async #imagesToStart(
+    project: ComposeProject,
+    only: readonly AvailableUpdate[] | undefined,
+  ): Promise<Result<ReadonlyMap<string, string>, Failure>> {
+    if (only === undefined && this.#pulled !== undefined) return ok(this.#pulled)
+    const containers = await containersOf(project, this.programs)
+    if (containers.isErr()) return err(containers.error)
+    if (only === undefined) return this.#pull(project, containers.value)
+    const images = new Map<string, string>()
+    for (const {image, name} of project.services) {
+      const running = containers.value.find(({service}) => service === name)?.image
+      const id = only.find((update) => update.name === image)?.imageId ?? running
+      if (image?.includes('@') === false && id !== undefined) images.set(image, id)
+    }
+
+    return ok(images)
   }
 
   /**
    * Pulls the images, and returns the newest id for each name. Pulling works with every registry, but also moves the names to the
    * new images. They are moved back, so that a manual restart of the project does not update it.
    */
-  async #pull({services}: ComposeProject): Promise<Result<ReadonlyMap<string, string>, Failure>> {
-    // An image with a digest never changes, and `up` does not start services with profiles.
-    const pullable = services.filter(({image, isOptional}) => image?.includes('@') === false && !isOptional)
+  async #pull(
+    {services}: ComposeProject,
+    containers: readonly Container[],
+  ): Promise<Result<ReadonlyMap<string, string>, Failure>> {
+    const pullable = services.filter(
+      (service) => service.image?.includes('@') === false && isActive(service, containers),
+    )
     const platforms = new Map(pullable.map(({image = '', platform = ''}) => [image, platform]))
     const names = [...platforms.keys()]
     if (names.length === 0) return ok(new Map())
@@ -197,7 +273,8 @@ export class ComposeUpdates implements Updater {
     const before = await this.#ids([...names, ...marks])
     if (before.isErr()) return err(before.error)
     const pulled = await this.#script(PULL, [...platforms].flat())
-    const after = await this.#ids(names)
+    this.#local = trimmedLines(pulled.unwrapOr(''))
+    const after = await this.#ids(names.filter((name) => !this.#local.includes(name)))
     if (after.isErr()) return err(after.error)
     const moved = names.flatMap((name): [string, string][] => {
       const old = before.value.get(name)
@@ -205,7 +282,7 @@ export class ComposeUpdates implements Updater {
     })
     const marked = [...after.value].map(([name, id]): [string, string] => [id, newImageMark(name)])
     const tagged = await this.#tag([...marked, ...moved])
-    if (pulled.isErr()) return err(pulled.error)
+    if (pulled.isErr()) return err({hint: PULL_HINT, ...pulled.error})
     if (tagged.isErr()) return err(tagged.error)
     this.#pulled = after.value
     return (await this.#discard(marks.flatMap((mark) => before.value.get(mark) ?? []))).map(() => after.value)
@@ -231,14 +308,7 @@ export class ComposeUpdates implements Updater {
   /** Adds the versions of images, or their ids if they have none. */
   async #described(changed: readonly ChangedImage[]): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const versions = await this.#versions(changed.flatMap(({newest, old}) => [newest, old]))
-    return versions.map((known) =>
-      changed.map(({name, newest, old}) => {
-        const [installed, available] = [known.get(old), known.get(newest)]
-        return installed === undefined || available === undefined || installed === available
-          ? {name, installed: shortId(old), available: shortId(newest)}
-          : {name, installed, available}
-      }),
-    )
+    return versions.map((known) => changed.map((image) => describeImage(image, known)))
   }
 
   /** Gives the images their names, and starts the project with them. */
@@ -254,7 +324,16 @@ export class ComposeUpdates implements Updater {
       const args = [...program.args, 'up', '--detach', ...(isOld ? [] : ['--pull', 'missing']), ...more]
       return this.programs.run({...program, args, host})
     }
-    let started = await up()
+    const containers = await containersOf({host, name}, this.programs)
+    if (containers.isErr()) return err(containers.error)
+    // A stopped container of a profile stays stopped, unless it needs another image, as after a failed update.
+    const isOutdated = ({image = '', name: key}: ComposeService): boolean =>
+      containers.value.some(
+        (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
+      )
+    const wanted = services.filter((service) => isActive(service, containers.value) || isOutdated(service))
+    const upWanted = () => up('--', ...wanted.map((service) => service.name))
+    let started = await upWanted()
     for (let link = 0; link < MOST_LINKS; link++) {
       const printed = await this.#script(ORPHANS, [name])
       if (printed.isErr()) return err(printed.error)
@@ -263,7 +342,7 @@ export class ComposeUpdates implements Updater {
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
       // The first attempt may have failed only because of these.
-      started = created.isErr() || started.isOk() ? created : await up()
+      started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 
     return started.map(() => undefined)
@@ -303,7 +382,7 @@ export class ComposeUpdates implements Updater {
     return keptImageMark(this.service.name, container, run)
   }
 
-  #wayBack(run: string): WayBack {
+  #wayBack(run: string): RollbackPoint {
     return {id: `${keptImages(this.service.name)}/*:${run}`, run, time: timeOfRun(run)}
   }
 
@@ -316,7 +395,23 @@ export class ComposeUpdates implements Updater {
   }
 }
 
-/** Shortens the id of an image as `docker images` does. */
-function shortId(id: string): string {
-  return id.replace('sha256:', '').slice(0, 12)
+/** Services of a profile are updated only while they run, because `up` would otherwise start them. */
+function isActive({isOptional, name}: ComposeService, containers: readonly Container[]): boolean {
+  return !isOptional || containers.some(({service, status}) => service === name && status === 'running')
+}
+
+/** Names the images for which no registry is asked, so that they do not look up to date. */
+function uncheckedImages(
+  {services}: ComposeProject,
+  containers: readonly Container[],
+  local: readonly string[],
+): AvailableUpdate[] {
+  return services.flatMap((service): AvailableUpdate[] => {
+    const {image, name} = service
+    const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
+    if (image === undefined) return unchecked('its image is built locally or never pulled')
+    if (local.includes(image)) return unchecked('it did not come from a registry, and cannot be pulled')
+    if (image.includes('@')) return unchecked('it is pinned by digest')
+    return isActive(service, containers) ? [] : unchecked(`the profile of ${name} is not active`)
+  })
 }

@@ -4,7 +4,7 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import {onDomain, type Domain} from '../programs/libvirt.js'
 import type {Programs} from '../programs/program.js'
 import {timeOfRun} from '../settings/run.js'
-import type {Undoer, WayBack} from '../settings/update.js'
+import type {Undoer, RollbackPoint} from '../settings/update.js'
 
 const MARK = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
@@ -15,7 +15,7 @@ export class DomainSnapshots implements Undoer {
     private readonly programs: Programs,
   ) {}
 
-  async keep(run: string): Promise<Result<WayBack, Failure>> {
+  async keep(run: string): Promise<Result<RollbackPoint, Failure>> {
     const known = await this.waysBack()
     if (known.isErr()) return err(known.error)
     const made = known.value.find((one) => one.run === run)
@@ -29,11 +29,11 @@ export class DomainSnapshots implements Undoer {
       }))
   }
 
-  async rollBack({id}: WayBack): Promise<Result<void, Failure>> {
+  async rollBack({id}: RollbackPoint): Promise<Result<void, Failure>> {
     return (await this.#virsh('snapshot-revert', '--snapshotname', id, '--running')).map(() => undefined)
   }
 
-  async waysBack(): Promise<Result<readonly WayBack[], Failure>> {
+  async waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return (await this.#virsh('snapshot-list', '--name')).map((text) =>
       trimmedLines(text)
         .flatMap((name) => {
@@ -44,7 +44,7 @@ export class DomainSnapshots implements Undoer {
     )
   }
 
-  async forget({id}: WayBack): Promise<Result<void, Failure>> {
+  async forget({id}: RollbackPoint): Promise<Result<void, Failure>> {
     return (await this.#virsh('snapshot-delete', '--snapshotname', id)).map(() => undefined)
   }
 
@@ -53,6 +53,6 @@ export class DomainSnapshots implements Undoer {
   }
 }
 
-function wayBackOf(run: string): WayBack {
+function wayBackOf(run: string): RollbackPoint {
   return {id: `homelab-${run}`, run, time: timeOfRun(run)}
 }

@@ -13,6 +13,7 @@ export function leftTexts(found: readonly AvailableUpdate[]): string[] {
     const why = reason === undefined ? '' : `: ${reason}`
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${why}`]
     if (state === 'half-installed') return [`${name} is only partly installed${why}`]
+    if (state === 'not checked') return [`${name} was not checked${why}`]
     return state === 'out of reach' ? [`cannot read ${name}${why}`] : []
   })
 }

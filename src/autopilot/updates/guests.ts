@@ -1,6 +1,15 @@
 import {err, ok, type Result} from 'neverthrow'
 import {guestSelector, type ServiceSettings} from '../settings/settings.js'
-import type {Applied, AvailableUpdate, Installer, ProgramUpdate, Updater, WayBack} from '../settings/update.js'
+import type {
+  AgedUpdates,
+  AgeRule,
+  Applied,
+  AvailableUpdate,
+  Installer,
+  ProgramUpdate,
+  Updater,
+  RollbackPoint,
+} from '../settings/update.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {clockOf} from '../../domain/time/zone.js'
@@ -60,8 +69,12 @@ export class GuestUpdates extends Service implements Updater {
     return this.installer.available()
   }
 
-  async apply(run: string, again: boolean): Promise<Result<Applied, Failure>> {
-    const applied = await this.installer.apply(run, again)
+  applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
+    return this.installer.applyAge(found, rule)
+  }
+
+  async apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
+    const applied = await this.installer.apply(run, again, only)
     if (applied.isErr() || !applied.value.needsRestart) return applied
     if (!this.settings.update.restart)
       return ok({...applied.value, warnings: [`it has to be restarted to use all updates`]})
@@ -74,7 +87,7 @@ export class GuestUpdates extends Service implements Updater {
     return this.installer.probe()
   }
 
-  async keep(run: string): Promise<Result<WayBack | undefined, Failure>> {
+  async keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     if (!this.settings.update.snapshot) return ok(undefined)
     const name = MARK + run
     const {service} = this.settings
@@ -106,7 +119,7 @@ export class GuestUpdates extends Service implements Updater {
     })
   }
 
-  rollBack({id}: WayBack): Promise<Result<void, Failure>> {
+  rollBack({id}: RollbackPoint): Promise<Result<void, Failure>> {
     return this.withGuest(async (guest) => {
       const rolled = await this.pve
         .service(SnapshotRollbackService)
@@ -116,7 +129,7 @@ export class GuestUpdates extends Service implements Updater {
     })
   }
 
-  waysBack(): Promise<Result<readonly WayBack[], Failure>> {
+  waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return this.withGuest(async (guest) =>
       (await this.pve.service(SnapshotService).of(guest)).map(({set}) =>
         set.snapshots
@@ -129,7 +142,7 @@ export class GuestUpdates extends Service implements Updater {
     )
   }
 
-  forget({id}: WayBack): Promise<Result<void, Failure>> {
+  forget({id}: RollbackPoint): Promise<Result<void, Failure>> {
     return this.withGuest((guest) => this.delete(guest, id, false))
   }
 
@@ -159,6 +172,6 @@ export class GuestUpdates extends Service implements Updater {
   }
 }
 
-function wayBackOf(run: string, createdAt: string | undefined, now = 0): WayBack {
+function wayBackOf(run: string, createdAt: string | undefined, now = 0): RollbackPoint {
   return {id: MARK + run, run, time: createdAt === undefined ? now : Date.parse(createdAt)}
 }

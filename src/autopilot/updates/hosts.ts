@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {timeOfRun} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {ProgramUpdate, Undoer, Updater, WayBack} from '../settings/update.js'
+import type {ProgramUpdate, Undoer, Updater, RollbackPoint} from '../settings/update.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {runPlugin} from '../programs/plugin.js'
@@ -46,9 +46,10 @@ export function hostUpdater(
   }
   return {
     available: () => installer.available(),
+    applyAge: (found, rule) => installer.applyAge(found, rule),
     probe: () => installer.probe(),
-    apply: async (id, again) =>
-      (await installer.apply(id, again)).map((applied) =>
+    apply: async (id, again, only) =>
+      (await installer.apply(id, again, only)).map((applied) =>
         applied.needsRestart ? {...applied, warnings: ['it has to be restarted to use all updates']} : applied,
       ),
     keep: (id) => undoer.keep(id),
@@ -58,14 +59,14 @@ export function hostUpdater(
   }
 }
 
-function wayBackOf(run: string): WayBack {
+function wayBackOf(run: string): RollbackPoint {
   return {id: 'undo', run, time: timeOfRun(run)}
 }
 
 const RECENT_STEPS = 50
 
 /** Returns the last update, unless it was undone. A rollback that failed before it changed anything can be repeated. */
-function lastUpdate(state: HostAccess['state'], service: string): WayBack[] {
+function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
   const last = state
     .stepsOf(service, RECENT_STEPS, ['rollback', 'update'])
     .find(

@@ -1,8 +1,19 @@
 import {err, ok, type Result} from 'neverthrow'
+import {ageEach, ageTogether, delayOthers} from './age.js'
+import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
 import {readPackages, readProblem} from './package-report.js'
 import {APT_PREVIEW, PACKAGES} from './packages.js'
 import {isInstallable, leftTexts} from './found.js'
-import type {Applied, AvailableUpdate, Installer, PackageUpdate, ScriptUpdate} from '../settings/update.js'
+import type {
+  AgedUpdates,
+  AgeRule,
+  Applied,
+  AvailableUpdate,
+  HelperScriptUpdate,
+  Installer,
+  PackageUpdate,
+  ScriptUpdate,
+} from '../settings/update.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -52,7 +63,12 @@ const SILENCE_MS = 300_000
 const MOST_MS = 3_600_000
 
 /** `dist-upgrade` is used only for nodes. */
-type Installed = Pick<PackageUpdate, 'strategy'> | ScriptUpdate | {readonly strategy: 'dist-upgrade'}
+type Installed = Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}
+type Script = HelperScriptUpdate | ScriptUpdate
+
+function isScript(update: Installed): update is Script {
+  return update.strategy === 'script' || update.strategy === 'helper-script'
+}
 
 /** Installs packages, or runs the update script of a service. */
 export class ProgramInstaller implements Installer {
@@ -68,16 +84,36 @@ export class ProgramInstaller implements Installer {
   /** @param isPreview leave the lists of packages on the host as they are */
   async available(isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {update} = this
-    if (update.strategy !== 'script') {
+    if (!isScript(update)) {
       const script = [...(isPreview ? [APT_PREVIEW] : []), PACKAGES[update.strategy].functions, 'look']
       return (await this.execute(script.join('\n'))).andThen((text) => readPackages(update.strategy, text))
     }
 
-    if (update.check === undefined) return ok([{name: update.command.join(' ')}])
+    if (update.check === undefined)
+      return ok([{name: update.strategy === 'script' ? update.command.join(' ') : HELPER_COMMAND}])
     return (await this.execute(shellLine(update.check))).map((text) => trimmedLines(text).map((name) => ({name})))
   }
 
-  async apply(run: string, again: boolean): Promise<Result<Applied, Failure>> {
+  async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
+    const {strategy} = this.update
+    if (strategy !== 'apt' && strategy !== 'dnf') return ok(ageTogether(found, rule))
+    const {sightings, updates} = ageEach(found, rule)
+    const allowed = updates.filter((update) => isInstallable(update))
+    if (allowed.length === 0 || !updates.some(({state}) => state === 'waiting')) return ok({sightings, updates})
+
+    // Only the package manager knows which of the allowed packages need one that is waiting.
+    const packages = PACKAGES[strategy]
+    const printed = await this.execute([packages.functions, packages.limit(allowed), 'look'].join('\n'))
+    return printed
+      .andThen((text) => readPackages(strategy, text))
+      .map((simulated) => {
+        const planned = simulated.filter((update) => isInstallable(update))
+        const isLimited = planned.every((update) => includes(allowed, update))
+        return {sightings, updates: delayOthers(updates, (update) => !isLimited || !includes(planned, update))}
+      })
+  }
+
+  async apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
     const {update} = this
     // /run is emptied by a restart, which also ends the job.
     const job = `homelab-${run}-${this.service}`
@@ -85,12 +121,12 @@ export class ProgramInstaller implements Installer {
     const before = again ? await this.execute(LOOK, [folder]) : ok('new')
     if (before.isErr()) return err(before.error)
     if (before.value.trim() === 'gone') {
-      if (update.strategy === 'script') return fail('task-failed', 'its script was interrupted')
+      if (isScript(update)) return fail('task-failed', 'its script was interrupted')
       await this.execute('rm -rf "$0"', [folder])
     }
 
     const started = ['gone', 'new'].includes(before.value.trim())
-      ? await this.execute(START, [folder, this.script(folder), job])
+      ? await this.execute(START, [folder, this.script(folder, only), job])
       : ok('')
     const ended = await started.match(
       () => this.end(folder),
@@ -99,7 +135,7 @@ export class ProgramInstaller implements Installer {
     if (ended.isErr()) return err(ended.error)
     await this.execute('rm -rf "$0"', [folder])
     const applied = this.read(ended.value)
-    if (applied.isErr() || update.strategy === 'script') return applied
+    if (applied.isErr() || isScript(update)) return applied
     const needsRestart = (await this.execute(PACKAGES[update.strategy].needsRestart)).isOk()
     return ok({...applied.value, needsRestart})
   }
@@ -111,21 +147,23 @@ export class ProgramInstaller implements Installer {
   private get name(): string {
     const {update} = this
     if (update.strategy === 'script') return update.command[0] ?? ''
+    if (update.strategy === 'helper-script') return HELPER_COMMAND
     return update.strategy === 'dist-upgrade' ? 'apt' : update.strategy
   }
 
   /** The job. It lists the updates right before and after it installs them. */
-  private script(folder: string): string {
+  private script(folder: string, only: readonly AvailableUpdate[] | undefined): string {
     const {update} = this
     const into = (file: string): string => `>'${folder}/${file}' 2>&1 </dev/null`
-    const [before, command, after] =
-      update.strategy === 'script'
-        ? ['', `{\n${shellLine(update.command)}\n}`, '']
-        : [`${PACKAGES[update.strategy].functions}\nlook ${into('found')}\n`, 'install', `simulate ${into('left')}\n`]
-    return `echo $$ >'${folder}/pid'
+    const job = (before: string, command: string, after: string): string => `echo $$ >'${folder}/pid'
 ${before}${command} ${into('log')}
 echo $? >'${folder}/new'
 ${after}mv '${folder}/new' '${folder}/code'`
+    if (update.strategy === 'helper-script') return job('', `(\n${HELPER_SCRIPT}\n)`, '')
+    if (update.strategy === 'script') return job('', `{\n${shellLine(update.command)}\n}`, '')
+    const packages = PACKAGES[update.strategy]
+    const functions = only === undefined ? packages.functions : `${packages.functions}\n${packages.limit(only)}`
+    return job(`${functions}\nlook ${into('found')}\n`, 'install', `simulate ${into('left')}\n`)
   }
 
   /** Reads what the job has left behind. */
@@ -134,6 +172,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     const [lists = '', log = ''] = text.split(/^=== log$/m)
     const [before = '', after = ''] = lists.split(/^=== left$/m)
     const code = before.trim().split('\n')[0]
+    if (strategy === 'helper-script') return readHelperResult(code ?? '', log)
     if (strategy === 'script') {
       const last = trimmedLines(log)
         .slice(-3)
@@ -176,4 +215,8 @@ ${after}mv '${folder}/new' '${folder}/code'`
       await clock.sleep(POLL_MS, signal)
     }
   }
+}
+
+function includes(updates: readonly AvailableUpdate[], {available, name}: AvailableUpdate): boolean {
+  return updates.some((update) => update.name === name && update.available === available)
 }

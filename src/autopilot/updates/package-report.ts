@@ -65,10 +65,20 @@ const READERS: Readonly<Record<Manager, (sections: Sections) => AvailableUpdate[
     all(/^(?<name>\S+)-(?<installed>\d\S*-r\d+)\s+<\s+(?<available>\S+)$/gm, sections.get('updates')).map(entry),
 }
 
+/** Matches origins such as `Debian-Security:12/stable-security` and `Ubuntu:24.04/noble-security`. */
+const APT_SECURITY = /-security\b/i
+
+function withSecurity(update: AvailableUpdate, isSecurity: boolean): AvailableUpdate {
+  return isSecurity ? {...update, isSecurity} : update
+}
+
 function readApt(sections: Sections): AvailableUpdate[] {
   const said = sections.get('updates') ?? ''
   // Example: Inst libc6 [2.36-9+deb12u8] (2.36-9+deb12u9 Debian:12.9/stable [amd64])
-  const installable = all(/^Inst (?<name>\S+)(?: \[(?<installed>[^\]\s]+)\])? \((?<available>\S+)/gm, said).map(entry)
+  const installable = all(
+    /^Inst (?<name>\S+)(?: \[(?<installed>[^\]\s]+)\])? \((?<available>\S+)(?<origins>[^)\n]*)/gm,
+    said,
+  ).map((fields) => withSecurity(entry(fields), APT_SECURITY.test(fields['origins'] ?? '')))
   const known = new Set(installable.map(({name}) => name))
   // The letters are what is wanted, the state, and an error: `iF  mariadb-server 1:10.11`.
   const odd = all(
@@ -160,6 +170,9 @@ function plain(reason: string): string {
 /** As for apt. */
 const MOST_EXPLAINED = 20
 
+/** A row of `dnf check-update`. */
+const DNF_LISTED = /^(?<name>\S+)\.\w+\s+(?<available>\S+)\s+\S+ *$/gm
+
 function readDnf(sections: Sections): AvailableUpdate[] {
   const said = sections.get('updates') ?? ''
   const problems = said.split(/^ *Problem(?: \d+)?: /m).slice(1)
@@ -173,16 +186,17 @@ function readDnf(sections: Sections): AvailableUpdate[] {
   const row =
     /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>\d\S*)\s+\S+\s+[\d.]+ +\w+$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm
   const skipped = said.search(/^Skipping packages/m)
+  const security = new Set(all(DNF_LISTED, sections.get('security')).map(({name}) => name))
   const found = [...said.matchAll(row)].map(({groups = {}, index}): AvailableUpdate => {
     const {available, installed, name = '', old} = groups
     const versions = {installed: old === name ? withoutEpoch(installed) : undefined, available: withoutEpoch(available)}
     return skipped < 0 || index < skipped
-      ? {name, ...defined(versions)}
+      ? withSecurity({name, ...defined(versions)}, security.has(name))
       : {name, ...defined(versions), state: 'kept back', ...defined({reason: whyNot(name)})}
   })
   const known = new Set(found.map(({name}) => name))
   const [complete = ''] = (sections.get('all') ?? '').split(/^Obsoleting/m)
-  const held = all(/^(?<name>\S+)\.\w+\s+(?<available>\S+)\s+\S+ *$/gm, complete)
+  const held = all(DNF_LISTED, complete)
     .map(entry)
     .filter(({name}) => !known.has(name))
     .map((one): AvailableUpdate => ({...one, state: 'on hold'}))

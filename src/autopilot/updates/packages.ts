@@ -1,4 +1,5 @@
-import type {PackageManager} from '../settings/update.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import type {AvailableUpdate, PackageManager} from '../settings/update.js'
 
 /** Scripts for a package manager. They are run by `sh` as root. */
 export interface Packages {
@@ -7,10 +8,45 @@ export interface Packages {
    * installs the updates. It asks no questions, and keeps configuration files that were changed by a user.
    */
   readonly functions: string
+  /** Returns a script that follows `functions`, and makes `look` and `install` ignore all versions except these. */
+  limit(allowed: readonly AvailableUpdate[]): string
   /** Succeeds if the system has to be restarted. */
   readonly needsRestart: string
   /** Where the package manager keeps its messages. */
   readonly log?: string
+}
+
+/** Names and versions come from the guest, and must not be read as patterns or options. */
+const PLAIN_WORD = /^\w[\w.+:~^-]*$/
+
+/** A half-installed package is repaired with its installed version. */
+function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string; readonly version: string}[] {
+  return updates
+    .map(({available, installed, name}) => ({name, version: available ?? installed ?? ''}))
+    .filter(({name, version}) => PLAIN_WORD.test(name) && PLAIN_WORD.test(version))
+}
+
+/** Pins make apt itself keep back whatever needs a version that is not allowed. The first pin that matches a version wins. */
+function aptLimit(allowed: readonly AvailableUpdate[]): string {
+  const words = versionsOf(allowed).flatMap(({name, version}) => [name, version, '990'])
+  return `pins=$(mktemp) || exit
+trap 'rm -f "$pins"' EXIT
+printf 'Package: %s\\nPin: version %s\\nPin-Priority: %s\\n\\n' ${shellLine([...words, '*:any', '*', '-1'])} >"$pins" || exit
+options="-o Dir::Etc::preferences=$pins"
+look() { simulate; }`
+}
+
+function dnfLimit(allowed: readonly AvailableUpdate[]): string {
+  // An empty list would allow everything.
+  const names = versionsOf(allowed).map(({name, version}) => `${name}-${version}`)
+  const only = `--setopt=*.includepkgs=${names.join(',') || 'homelab-nothing'}`
+  return `limited() { dnf ${shellLine([only])} --setopt=best=False "$@"; }
+look() {
+  echo '== updates'
+  limited --assumeno upgrade 2>&1
+  echo "== end $?"
+}
+install() { limited -q -y upgrade; }`
 }
 
 const apt = (upgrade: string, needsRestart: string): Packages => ({
@@ -48,11 +84,11 @@ simulate() {
   apt-cache $options policy -- "$@"
   for name in $(echo $kept | cut -d ' ' -f 1-20); do
     echo "== why $name"
-    apt-get -q -s $options install -- "$name" 2>&1
+    apt-get -q -s $options install -- "$name" 2>&1 || true
   done
 }
 upgrade() {
-  patient apt-get -q -y -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
+  patient apt-get -q -y $options -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
 }
 install() {
   # Ends what was interrupted. A package that fails here may have a repaired version, which is installed next.
@@ -61,6 +97,7 @@ install() {
   torn=$(dpkg-query -W -f '\${db:Status-Abbrev} \${Package}\\n' 2>/dev/null | sed -n 's/^..R //p')
   test -z "$torn" || upgrade --reinstall install $torn
 }`,
+  limit: aptLimit,
   needsRestart,
   log: '/var/log/apt/term.log',
 })
@@ -94,9 +131,12 @@ look() {
   echo "== end $?"
   echo '== all'
   dnf -q -C --disableexcludes=all --disableplugin=versionlock check-update 2>/dev/null
+  echo '== security'
+  dnf -q -C check-update --security 2>/dev/null || true
 }
 simulate() { look; }
 install() { dnf -q -y upgrade; }`,
+    limit: dnfLimit,
     needsRestart: 'dnf -q needs-restarting -r >/dev/null 2>&1; test $? = 1',
     log: '/var/log/dnf.log',
   },
@@ -108,6 +148,12 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
+    // apk has no option for that. All updates wait for the newest, and the index is not refreshed before they are installed.
+    limit: () => `look() {
+  echo '== updates'
+  apk version -l '<' 2>&1
+  echo "== end $?"
+}`,
     needsRestart: 'false',
   },
 }

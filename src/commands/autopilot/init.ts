@@ -32,7 +32,7 @@ export default class AutopilotInit extends InitCommand {
   static override flags = {
     ...answerFlags,
     host: textsFlag(
-      'Add the Compose projects and libvirt VMs found on this SSH host. Pass localhost as the host to scan this machine. Can be repeated.',
+      'Add the Compose projects, Docker containers and libvirt VMs found on this SSH host. Pass localhost as the host to scan this machine. Can be repeated.',
       'HOST',
     ),
     replace: Flags.boolean({
@@ -98,6 +98,13 @@ export default class AutopilotInit extends InitCommand {
       )
     }
 
+    const scripted = guests.filter(({hasHelperScript}) => hasHelperScript).map(({name}) => name)
+    if (scripted.length > 0) {
+      this.note(
+        `the config file suggests strategy: helper-script to update ${scripted.join(', ')} (tag community-script). It is off, because it runs a script from the internet as root`,
+      )
+    }
+
     await this.warnOfRoom(storage, except ?? [])
     for (const line of await passwordLines(settings, copies)) this.note(line)
     await this.reportFileSpace(settings)
@@ -105,7 +112,10 @@ export default class AutopilotInit extends InitCommand {
     const services = guests.length + hosted.length
     const summary = `${file} written: ${counted(services, 'service')}, ${where === undefined ? 'no storage for backups found' : `backups go to ${where}`}`
     await this.offerStart(summary)
-    const next = services === 0 ? 'Now add your folders there, below services. ' : ''
+    const next =
+      services === 0
+        ? `Now add your folders there, below services. To add Docker applications: homelab autopilot init --host localhost${this.fileWords}\n`
+        : ''
     return this.present(
       {file, services, ...(storage !== undefined && {storage})},
       {text: `${summary}\n${next}To try it: homelab autopilot backup run --dry-run${this.fileWords}`, nameKey: 'file'},

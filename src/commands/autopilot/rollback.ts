@@ -1,8 +1,11 @@
-import {Args} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 
-import {confirmFlags} from '../../cli/flags.js'
+import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {Updaters} from '../../autopilot/services/updaters.js'
-import {RollbackRuns} from '../../autopilot/runs/rollbacks.js'
+import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
+import {UpdateBackups} from '../../autopilot/update-runs/update-backups.js'
+import {shortBackupId, type Backup} from '../../autopilot/catalog/selection.js'
+import {asTime} from '../../cli/output/human.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/run-words.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
@@ -11,13 +14,20 @@ export default class AutopilotRollback extends AutopilotCommand {
   static override summary = 'Undo the last update of a service.'
   static override description = [
     'Reverts the service to the snapshot or Docker images saved before the update. The snapshot or Docker images from before an update are kept for 24 hours by default (updates.keep_snapshot).',
-    'A rollback discards all data that the service has written since the update, except data in Docker volumes.',
+    'Reverting a snapshot discards all data that the service has written since the update. A Compose project keeps its data. If it does not work with its old images, the command offers to restore the backup from before the update.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> nextcloud']
   static override args = {
     service: Args.string({description: 'Service to roll back.', ignoreStdin: true, required: true}),
   }
-  static override flags = confirmFlags
+  static override flags = {
+    ...confirmFlags,
+    ...dryRunFlag,
+    'restore-data': Flags.boolean({
+      description:
+        'If a Compose project does not work with its old images, restore the backup from before the update without asking. --yes alone never does that.',
+    }),
+  }
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotRollback)
@@ -26,9 +36,36 @@ export default class AutopilotRollback extends AutopilotCommand {
     const updater = await this.unwrap(autopilot.part(Updaters).of(service!))
     const runs = autopilot.part(RollbackRuns)
     const wayBack = await this.unwrap(runs.find(service!, updater))
-    await confirm(this, `${rollbackText(args.service, wayBack)}?`, flags)
-    return this.report(autopilot, 1, ROLLBACKS, (onDone) =>
-      runs.returnTo(service!, wayBack, {parallel: 1, signal: this.signal, onDone}),
+    if (flags['dry-run']) {
+      const backup = autopilot.part(UpdateBackups).find(wayBack.run, service!)
+      const time = new Date(wayBack.time).toISOString()
+      const lines = [`would return ${rollbackText(args.service, wayBack)}`]
+      if (backup !== undefined) {
+        const action = flags['restore-data'] ? 'restore' : 'offer to restore'
+        lines.push(
+          `would ${action} backup ${shortBackupId(backup.id)} if the old images do not work with the current data`,
+        )
+      }
+
+      const preview = {
+        dryRun: true,
+        service: args.service,
+        wayBack: wayBack.id,
+        time,
+        ...(backup && {backup: backup.id}),
+      }
+      return this.present(preview, {text: lines.join('\n  ')})
+    }
+
+    const confirmRestore = async ({id, time}: Backup, problem: string): Promise<boolean> => {
+      if (flags['restore-data']) return true
+      const backup = `backup ${shortBackupId(id)} of ${asTime(new Date(time).toISOString())}`
+      const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
+      return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
+    }
+    await confirm(this, `Return ${rollbackText(args.service, wayBack)}?`, flags)
+    return this.report(autopilot, 1, ROLLBACKS, (onDone, onPhase) =>
+      runs.returnTo(service!, wayBack, {parallel: 1, signal: this.signal, onDone, onPhase, confirmRestore}),
     )
   }
 }

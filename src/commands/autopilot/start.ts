@@ -7,7 +7,7 @@ import {StartRuns} from '../../autopilot/runs/power.js'
 export default class AutopilotStart extends AutopilotCommand {
   static override summary = 'Start services.'
   static override description =
-    'Starts VMs, containers, Compose projects and systemd units. If you name several services, each starts after the services that it depends on.'
+    'Starts VMs, containers, Compose projects, Docker containers and systemd units. If you name several services, each starts after the services that it depends on.'
   static override examples = ['<%= config.bin %> <%= command.id %> db nextcloud']
   static override args = {service: Args.string({description: 'Services to start.', ignoreStdin: true, required: true})}
   static override strict = false

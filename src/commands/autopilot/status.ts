@@ -13,7 +13,7 @@ import {daemonText} from '../../autopilot/cli/install.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
+import {backupVerdict, needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/catalog/status.js'
 import type {Component} from '../../autopilot/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
@@ -26,7 +26,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
-    `<%= config.bin %> <%= command.id %> --jq '.[] | select(.backup != "ok").name'`,
+    `<%= config.bin %> <%= command.id %> --jq '.[] | select(.state != "ok").name'`,
   ]
   static override args = {
     service: Args.string({description: 'Service to show. Default: all services.', ignoreStdin: true}),
@@ -78,12 +78,13 @@ export default class AutopilotStatus extends AutopilotCommand {
         // The health of services is known only after `autopilot check`.
         {key: 'health', default: rows.some(({health}) => health !== undefined)},
         {key: 'checkedAt', format: asTime, default: false},
-        {key: 'backup'},
+        {key: 'backup', format: (_backup, row) => backupVerdict(row)},
         {key: 'backupAgeSeconds', header: 'AGE', format: asUptime, align: 'right'},
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'backupTime', format: asTime, default: false},
         {key: 'updates', align: 'right', default: rows.some(({updates}) => updates !== undefined)},
         {key: 'restoreTest', header: 'RESTORE TEST', default: isOne},
+        {key: 'restoreTestPartial', header: 'PARTLY TESTED', default: isOne && rows[0]?.restoreTestPartial === true},
         {key: 'restoreTestedAt', header: 'RESTORE TESTED', format: asTime, default: isOne},
         {key: 'restoreSeconds', header: 'RESTORE', format: asUptime, align: 'right', default: false},
         {

@@ -7,7 +7,7 @@ import {StopRuns} from '../../autopilot/runs/power.js'
 export default class AutopilotStop extends AutopilotCommand {
   static override summary = 'Stop services.'
   static override description = [
-    'Stops VMs, containers, Compose projects and systemd units. If you name several services, each stops before the services that it depends on.',
+    'Stops VMs, containers, Compose projects, Docker containers and systemd units. If you name several services, each stops before the services that it depends on.',
     'Alerts for a stopped service are muted until the service is healthy again.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> db nextcloud']

@@ -1,11 +1,14 @@
 import {Flags} from '@oclif/core'
 
-import {UpdateRuns} from '../../autopilot/runs/updates.js'
+import {UpdateRuns} from '../../autopilot/update-runs/updates.js'
+import {previewUpdate} from '../../autopilot/update-runs/preview.js'
+import {Updaters} from '../../autopilot/services/updaters.js'
+import {asTime} from '../../cli/output/human.js'
 import {interruptedSteps} from '../../autopilot/runs/history.js'
 import {unreadFailure} from '../../autopilot/updates/found.js'
-import {countFlag} from '../../cli/flags.js'
+import {countFlag, dryRunFlag} from '../../cli/flags.js'
 import {resultsOf, exitCodeOfResults} from '../../cli/output/results.js'
-import {UPDATES} from '../../autopilot/cli/run-words.js'
+import {updatePreviewText, UPDATES} from '../../autopilot/cli/run-words.js'
 import type {Autopilot} from '../../autopilot/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/settings/settings.js'
 import {counted} from '../../domain/text/lines.js'
@@ -15,8 +18,8 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/comma
 export default class AutopilotUpdate extends AutopilotCommand {
   static override summary = 'Update services, with automatic rollback.'
   static override description = [
-    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Docker Compose project, an update keeps the old images for rollback instead of taking a snapshot. Services that are already unhealthy are not updated.',
-    'If the health checks fail after an update, the service is rolled back (exit code 11). A rollback discards the data written since the snapshot. If a rollback is not possible, the error message explains how to recover (exit code 12).',
+    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Docker Compose project, an update makes a backup and keeps the old images instead of taking a snapshot. Services that are already unhealthy are not updated.',
+    'If the health checks fail after an update, the service is rolled back (exit code 11). A rollback discards the data written since the snapshot. If a Compose project does not work with its old images either, its backup is restored. If a rollback is not possible, the error message explains how to recover (exit code 12).',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --check',
@@ -29,7 +32,10 @@ export default class AutopilotUpdate extends AutopilotCommand {
     check: Flags.boolean({
       description:
         'List available updates without installing them. The update check fails if a service or package source cannot be checked.',
+      exclusive: ['dry-run', 'ignore-min-age'],
     }),
+    'ignore-min-age': Flags.boolean({description: 'Also install updates that are newer than updates.min_age.'}),
+    ...dryRunFlag,
     ...runFlags,
     parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),
   }
@@ -45,7 +51,14 @@ export default class AutopilotUpdate extends AutopilotCommand {
       return this.present(flags.check ? [] : resultsOf([], 0), {text: ''})
     }
 
-    const autopilot = await this.open()
+    const ignoresAge = flags['ignore-min-age']
+    const autopilot = await this.open(flags.check || flags['dry-run'] ? 'read' : 'create')
+    if (flags['dry-run']) {
+      const plan = async (service: ServiceSettings) =>
+        (await autopilot.part(Updaters).of(service)).asyncAndThen(() => previewUpdate(autopilot, service, ignoresAge))
+      return this.preview(services, plan, updatePreviewText)
+    }
+
     const runs = autopilot.part(UpdateRuns)
     const {signal} = this
     const {parallel} = flags
@@ -54,7 +67,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     for (const {run, service} of interruptedSteps(autopilot.state, 'update', names))
       this.note(`run ${run} has not finished the update of ${service}; to continue it: homelab autopilot resume ${run}`)
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
-      runs.start(services, {parallel, signal, onDone, onPhase}),
+      runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
     )
   }
 
@@ -87,6 +100,12 @@ export default class AutopilotUpdate extends AutopilotCommand {
         {key: 'installed'},
         {key: 'available'},
         {key: 'state', default: rows.some(({state}) => state !== undefined)},
+        {
+          key: 'waitingUntil',
+          header: 'UNTIL',
+          default: rows.some(({waitingUntil}) => waitingUntil !== undefined),
+          format: asTime,
+        },
         {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isText: true},
       ],
       nameKey: 'service',

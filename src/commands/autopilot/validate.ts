@@ -1,4 +1,5 @@
 import {Flags} from '@oclif/core'
+import {ok} from 'neverthrow'
 
 import {checkPlugins} from '../../autopilot/file/plugins.js'
 import {listBackups} from '../../autopilot/jobs/backups.js'
@@ -17,13 +18,14 @@ import {primaryTargets} from '../../autopilot/settings/target.js'
 import {AllGuests} from '../../autopilot/hosts/all-guests.js'
 import {BackupRuns} from '../../autopilot/jobs/backup.js'
 import {downloadLines, forecastDestinations} from '../../autopilot/jobs/forecast.js'
-import {reportSpace} from '../../autopilot/cli/findings.js'
+import {databaseLines} from '../../autopilot/cli/output/databases.js'
+import {reportSpace, reportUncovered} from '../../autopilot/cli/findings.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 
 export default class AutopilotValidate extends AutopilotCommand {
   static override summary = 'Validate the autopilot config file.'
   static override description =
-    'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist, and that the backups will fit under the retention policy. For each remote repository, the command shows how much verification downloads per month. Validation changes nothing and sends no notifications.'
+    'Reports errors in the autopilot config file. With --online, the command also checks that the configured guests, storages, files, programs and secrets exist, and that the backups will fit under the retention policy. It lists the databases that it finds, and how each one is captured. For each remote repository, the command shows how much verification downloads per month. Validation changes nothing and sends no notifications.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> --online']
   static override flags = {
     online: Flags.boolean({
@@ -55,6 +57,7 @@ export default class AutopilotValidate extends AutopilotCommand {
 
     if (settings.guests !== undefined) this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster()))
     await this.warnOfUnlisted(autopilot)
+    await reportUncovered(this, (await autopilot.drivers.uncovered?.(services)) ?? [])
     const backedUp = services.filter(({backup}) => backup)
     const unprotected = await autopilot.part(Survival).unprotected(backedUp)
     for (const lost of new Set(unprotected.map((one) => one.lost))) {
@@ -74,6 +77,16 @@ export default class AutopilotValidate extends AutopilotCommand {
     )
     for (const place of places)
       for (const text of (place.ok && place.value.warnings) || []) await this.warning(`${place.target}: ${text}`)
+    const readable = backedUp.filter((_, index) => places[index]?.ok)
+    const scans = await fanOut(
+      readable,
+      ({name}) => name,
+      async (service) => (await autopilot.drivers.source(service).databases?.()) ?? ok([]),
+      {parallel: 4, signal: this.signal},
+    )
+    const databases = scans.flatMap((scan) =>
+      scan.ok ? scan.value.map((plan) => ({service: scan.target, ...plan})) : [],
+    )
     const secrets = await fanOut(
       channels,
       ({name}) => `channel ${name}`,
@@ -95,10 +108,13 @@ export default class AutopilotValidate extends AutopilotCommand {
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
     const fitting = await reportSpace(this, destinations)
 
-    const checked = [...places, ...copies, ...secrets]
-    const exitCode = checked.every(({ok}) => ok) ? 0 : EXIT_CODES['check-failed']
+    const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
+    const checked = [...places, ...failedScans, ...copies, ...secrets]
+    const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
+    const exitCode = isValid ? 0 : EXIT_CODES['check-failed']
     const lines = [
       ...places.map((one) => (one.ok ? `${one.target}: to ${one.value.destination}` : failedText(one))),
+      ...scans.flatMap((scan) => (scan.ok ? databaseLines(scan.target, scan.value) : failedText(scan))),
       ...copies.map((one) =>
         one.ok ? `${one.target}: ${one.value.copies === 1 ? '1 copy' : `${one.value.copies} copies`}` : failedText(one),
       ),
@@ -106,7 +122,7 @@ export default class AutopilotValidate extends AutopilotCommand {
       ...fitting,
       ...downloadLines(destinations),
     ]
-    const more = {...summary, ...(destinations.length > 0 && {destinations})}
+    const more = {...summary, ...(databases.length > 0 && {databases}), ...(destinations.length > 0 && {destinations})}
     return showResults<object>(this, checked, checked.length, {text: lines.join('\n')}, {exitCode, more})
   }
 }

@@ -209,6 +209,10 @@ export interface SystemState {
   /** Contents by path, with one character per byte. */
   readonly files?: {readonly [path: string]: string}
   readonly isUpdated?: boolean
+  /** The updates that are installed, while others are still pending. */
+  readonly installed?: readonly string[]
+  /** True after the `update` command of the Proxmox community scripts has updated the application. */
+  readonly isAppUpdated?: boolean
   /** True after an update with the fault `bad-update`: all commands fail, and no port answers. */
   readonly isBroken?: boolean
   /** A finished update job of the autopilot, until its folder is deleted. */

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
-import {RollbackRuns} from '../../../src/autopilot/runs/rollbacks.js'
+import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
 import {interruptedUpdate} from '../../helpers/interrupted-update.js'
 import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/update-lab.js'
 
@@ -79,6 +79,15 @@ describe('autopilot update', () => {
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
     expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state of \d{4}-[\d: -]+\n$/)
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
+  })
+
+  it('asks nothing and changes nothing in dry runs', async () => {
+    const vmid = lab.configure(GOOD)
+    expect(await lab.text('update', '--dry-run')).to.contain('would install the updates of db')
+    expect(lab.snapshotsOf(vmid)).to.deep.equal([])
+    await lab.run('update')
+    expect(await lab.text('rollback', 'db', '--dry-run')).to.contain('would return db to its state of')
+    expect(stateOf(vmid)).to.deep.equal(['2.0', true])
   })
 
   it('rolls back to the confirmed snapshot, even if a newer one has appeared since the question', async () => {

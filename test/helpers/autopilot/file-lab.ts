@@ -62,6 +62,7 @@ export class FileLab {
       drivers: BuiltInDrivers,
       folderUse: 'create',
       keyFile: this.at('key'),
+      stateFolder: this.at('state'),
       programs: this.programs,
       timing: this.timing,
     })
@@ -98,6 +99,17 @@ export class FileLab {
     const place = target === undefined ? {inPlace: true} : {inPlace: false, target}
     return chooseBackup(autopilot, this.service, {id}).andThen(
       (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, ...place})),
+    )
+  }
+
+  /** Undoes the latest restore in place. */
+  undo(): Async<Restored> {
+    const autopilot = this.open()
+    return autopilot.drivers.source(this.service).lastRestore!().andThen(
+      ({backup: from, id, part}) =>
+        new ResultAsync(
+          autopilot.part(RestoreRuns).restore(this.service, {from, inPlace: true, undo: id, ...(part && {part})}),
+        ),
     )
   }
 

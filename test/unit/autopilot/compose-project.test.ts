@@ -4,10 +4,10 @@ import {
   isSystemPath,
   keptImageMark,
   newImageMark,
-  outermost,
   type ComposeService,
   type Container,
-} from '../../../src/autopilot/programs/compose-project.js'
+} from '../../../src/autopilot/programs/docker/compose-project.js'
+import {outermost} from '../../../src/autopilot/programs/paths.js'
 
 describe('containers of a Compose project', () => {
   const service = (name: string, more: Partial<ComposeService> = {}): ComposeService => ({
@@ -15,7 +15,17 @@ describe('containers of a Compose project', () => {
     ...more,
   })
   const container = (name: string, more: Partial<Container> = {}): Container => ({
-    ...{service: name, image: 'sha256:1', status: 'running', exitCode: 0, restarts: false, startedAt: ''},
+    id: name,
+    name,
+    service: name,
+    image: 'sha256:1',
+    imageName: name,
+    status: 'running',
+    exitCode: 0,
+    restarts: false,
+    startedAt: '',
+    mounts: [],
+    labels: {},
     ...more,
   })
   const ended = {status: 'exited', exitCode: 0}
@@ -27,6 +37,14 @@ describe('containers of a Compose project', () => {
       {text: 'web has no container', state: 'failed'},
     ])
     expect(containerProblems(services, [])[0]!.text).to.contain('project is down')
+  })
+
+  it('are not down because a one-shot container has finished, unless nothing else runs', () => {
+    const setup = container('setup', {...ended, isFinishedJob: true})
+    expect(containerProblems([service('web'), service('setup')], [container('web'), setup])).to.be.empty
+    expect(containerProblems([service('setup')], [setup])).to.deep.equal([
+      {text: 'the project is down: all of its containers have exited', state: 'failed'},
+    ])
   })
 
   it('have a problem that may go away while Docker starts them', () => {

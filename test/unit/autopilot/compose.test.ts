@@ -6,8 +6,9 @@ import path from 'node:path'
 import {setImmediate} from 'node:timers/promises'
 import {okAsync, ResultAsync} from 'neverthrow'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import {projectPaths} from '../../../src/autopilot/programs/compose-files.js'
-import {readProject} from '../../../src/autopilot/programs/compose.js'
+import {readApplication} from '../../../src/autopilot/programs/docker/application.js'
+import {applicationPaths} from '../../../src/autopilot/programs/docker/compose-files.js'
+import {readProject} from '../../../src/autopilot/programs/docker/compose.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {kindOf} from '../../../src/autopilot/services/list.js'
 import {withHooks} from '../../../src/autopilot/sources/hooks.js'
@@ -36,8 +37,13 @@ volumes:
 `
 
 const containerWith = (mounts: readonly object[], labels: object): object => ({
-  ...{Image: 'sha256:1', State: {Status: 'running', ExitCode: 0, StartedAt: ''}, Mounts: mounts},
-  ...{HostConfig: {RestartPolicy: {Name: ''}}, Config: {Labels: labels}},
+  Id: 'c1',
+  Name: '/web',
+  Image: 'sha256:1',
+  State: {Status: 'running', ExitCode: 0, StartedAt: ''},
+  Mounts: mounts.map((mount) => ({Destination: '/data', ...mount})),
+  HostConfig: {RestartPolicy: {Name: ''}},
+  Config: {Image: 'paperless', Labels: {'com.docker.compose.project': 'paperless', ...labels}},
 })
 
 describe('a Compose project', () => {
@@ -54,7 +60,7 @@ describe('a Compose project', () => {
 
   const docker = (volume: object = {}, mounts: readonly object[] = [], labels: object = {}): string => `case "$*" in
     ps*) echo c1 ;;
-    "inspect c1") echo '${JSON.stringify([containerWith(mounts, labels)])}' ;;
+    "container inspect c1") echo '${JSON.stringify([containerWith(mounts, labels)])}' ;;
     "compose version") ;;
     compose*config) cat ${at('config')} ;;
     "volume ls --quiet") echo paperless_data; echo 4f1c ;;
@@ -73,7 +79,9 @@ describe('a Compose project', () => {
   afterEach(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
   const paths = async (programs: Programs, exclude: readonly string[] = []) =>
-    projectPaths({path: at('project')}, exclude, programs)
+    (await readApplication({compose: at('project')}, programs)).asyncAndThen((application) =>
+      applicationPaths(application, exclude, programs),
+    )
 
   it('knows which images are pulled, and which containers only run once', async () => {
     const {services} = (await readProject({path: at('project')}, stubs({docker: docker()})))._unsafeUnwrap()
@@ -94,7 +102,7 @@ describe('a Compose project', () => {
   })
 
   it('has the anonymous volumes of its containers, where an image may keep its data', async () => {
-    const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}, {Type: 'bind'}]
+    const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}]
     expect((await paths(stubs({docker: docker({}, mounts)})))._unsafeUnwrap()).to.include(at('anonymous'))
   })
 
@@ -117,11 +125,19 @@ describe('a Compose project', () => {
     for (const name of ['git', 'more', 'old']) fs.mkdirSync(at(name))
     for (const [name, text] of Object.entries(texts)) fs.writeFileSync(at(name), text)
     fs.symlinkSync('../git/compose.yml', at('project/compose.yml'))
-    const mounts = ['old', 'gone'].map((name) => ({Type: 'bind', Source: at(name)}))
-    const labels = {'com.docker.compose.project.config_files': `${at('project/compose.yml')},${at('prod.yml')}`}
+    const mounts = [{Type: 'bind', Source: at('old')}]
+    const labels = {
+      'com.docker.compose.oneoff': 'False',
+      'com.docker.compose.service': 'migrate',
+      'com.docker.compose.project.working_dir': at('project'),
+      'com.docker.compose.project.config_files': `${at('project/compose.yml')},${at('prod.yml')}`,
+    }
     const found = (await paths(stubs({docker: docker({}, mounts, labels)})))._unsafeUnwrap()
     expect(found).to.include.members([...Object.keys(texts), 'old'].map((name) => at(name)))
     expect(found).to.have.length(10)
+    fs.rmdirSync(at('old'))
+    const withoutMount = await paths(stubs({docker: docker({}, mounts, labels)}))
+    expect(withoutMount._unsafeUnwrapErr().message).to.equal(`${at('old')} not found`)
   })
 
   it('has volumes that Docker mounts only while they are used', async () => {
@@ -139,17 +155,46 @@ describe('a Compose project', () => {
   web: {image: paperless, volumes: ['data:/data:rw', /cache, '${at('media')}:/media:ro', 'there:/x:rw']}
 volumes: {data: {}, there: {external: true, name: photos}}`,
     )
-    const programs = stubs({docker: 'exit 1', 'docker-compose': `cat ${at('config')}`})
+    const programs = stubs({docker: '[ "$1" = ps ]', 'docker-compose': `cat ${at('config')}`})
     const {name, services} = (await readProject({path: at('project')}, programs))._unsafeUnwrap()
     expect(name).to.equal('myapp')
     expect(services[0]).to.deep.include({binds: [at('media')], volumes: ['myapp_data', 'photos']})
+  })
+
+  it('keeps the values that Compose cannot parse out of the error', async () => {
+    const complaints = [
+      'failed to read .env: line 2: unterminated quoted value "hunter2',
+      'failed to read .env: Invalid template: "hunter2${"',
+      'failed to read .env: line 1: unexpected character "!" in variable name "hunter2!"',
+      'invalid interpolation format for services.web.environment.KEY.\nYou may need to escape any $ with another $.\nhunter2${',
+      'Invalid interpolation format for "environment" option in service "web": "hunter2${"',
+      'level=warning msg="The \\"hunter2\\" variable is not set. Defaulting to a blank string."',
+    ]
+    const programs = stubs({docker: `case "$*" in compose*config) cat ${at('complaint')} >&2; exit 1 ;; esac`})
+    for (const complaint of complaints) {
+      fs.writeFileSync(at('complaint'), complaint)
+      const {message} = (await readProject({path: at('project')}, programs))._unsafeUnwrapErr()
+      expect(message).to.contain(complaint.slice(0, 15)).and.not.contain('hunter2')
+    }
+  })
+
+  it('warns in each backup if only the containers describe the project', async () => {
+    const labels = {
+      'com.docker.compose.oneoff': 'False',
+      'com.docker.compose.service': 'web',
+      'com.docker.compose.project.working_dir': at('project'),
+    }
+    const warnings = () => kindOf(project({})).layout!.warnings!(project({}), stubs({docker: docker({}, [], labels)}))
+    expect((await warnings()).join('')).to.contain('compose.yaml not found')
+    fs.writeFileSync(at('project/compose.yaml'), '')
+    expect(await warnings()).to.deep.equal([])
   })
 
   it('needs Docker and Compose', async () => {
     const without = new Programs({PATH: at('bin')})
     stubs({sh: 'exec /bin/sh "$@"'})
     expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Docker is not installed on this computer')
-    stubs({docker: 'exit 1'})
+    stubs({docker: '[ "$1" = ps ]'})
     expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Compose is not installed on this computer')
     fs.rmdirSync(at('project/inside'))
     fs.rmdirSync(at('project'))

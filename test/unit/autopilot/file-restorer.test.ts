@@ -121,7 +121,7 @@ describe('file restorer', () => {
     const {plan, restore} = setUp(payloadOf(archive), {}, {beforeRestore: step, afterRestore: step})
     expect((await plan())._unsafeUnwrap().confirmation?.question).to.contain('Overwrite the files of photos')
     expect((await restore())._unsafeUnwrap()).to.include({target: '/'})
-    expect(seen).to.deep.equal(['new', 'old'])
+    expect(seen).to.deep.equal(['new', 'new', 'old'])
   })
 
   it('overwrites nothing if damage shows only at the end of the backup', async () => {
@@ -129,8 +129,9 @@ describe('file restorer', () => {
     expect(fs.readFileSync(cat, 'utf8')).to.equal('new')
   })
 
-  it('reports a partial restore if the read fails while files are being overwritten', async () => {
-    expect(await setUp(payloadOf(archive, [undefined, DAMAGE])).failure()).to.deep.equal({...DAMAGE, isPartial: true})
+  it('changes nothing and leaves nothing behind if the read fails while the changed files are extracted', async () => {
+    expect(await setUp(payloadOf(archive, [undefined, DAMAGE])).failure()).to.deep.equal(DAMAGE)
+    expect([fs.readFileSync(cat, 'utf8'), fs.readdirSync(home)]).to.deep.equal(['new', ['photos']])
   })
 
   it('refuses to overwrite anything if an archive reaches outside of the folders of the service', async () => {

@@ -215,7 +215,7 @@ services:
   - {name: a, type: docker, backup_paths: [/srv/a]}
   - {name: b, type: vm, compose: /srv/b, pre: 'true', update: {strategy: compose}}`
     expect(await problems(text)).to.deep.equal([
-      '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless)',
+      '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
       '2:29 services[0].backup_paths: cannot be used with type: docker (add a second service of type generic; bind mounts and volumes are found)',
       '3:25 services[1].compose: cannot be used with type: vm (remove it, or use type: docker)',
       '3:42 services[1].pre: cannot be used with type: vm (add a second service of type generic)',
@@ -227,6 +227,14 @@ services:
     const host = {destination: 'root@docker1', port: 23}
     expect(services[0]).to.include({compose: '/srv/a'}).and.to.deep.include({host})
     expect(monitoring.services[0]?.checks).to.deep.equal([{type: 'compose', path: '/srv/a', host, timeoutMs: 10_000}])
+  })
+
+  it('rejects the settings of Compose projects for a container from docker run', async () => {
+    const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
+    expect(await problems(text)).to.deep.equal([
+      '1:50 services[0].project: cannot be used with container (keep one of the two)',
+      '1:71 services[0].update.strategy: compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: script)',
+    ])
   })
 
   it('knows what some programs consist of, unless the file says it', async () => {

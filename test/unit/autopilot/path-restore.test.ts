@@ -6,6 +6,7 @@ import {findPart} from '../../../src/autopilot/browse/listing.js'
 import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
 import {failed, succeeded} from '../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../helpers/autopilot/file-lab.js'
+import {displacedContents} from '../../helpers/autopilot/random-trees.js'
 
 describe('single files and folders of an archive', () => {
   let lab: FileLab
@@ -35,18 +36,22 @@ describe('single files and folders of an archive', () => {
     expect(fs.readFileSync(path.join(lab.source, 'cat.jpg'), 'utf8')).to.equal('today')
   })
 
-  it('a database is not restored in place while its journal has changes', async () => {
-    lab.write('trip-journal', 'only a similar name')
+  it('a database that is restored in place takes its journals aside with it', async () => {
+    for (const name of ['trip-journal', 'cat.jpg-wal', 'cat.jpg-shm', 'dog.jpg']) lab.write(name, 'new')
     await succeeded(lab.restorePath('trip'))
-    lab.write('cat.jpg-wal', 'changes')
-    expect((await failed(lab.restorePath('cat.jpg'))).message).to.contain('SQLite would apply the changes')
-    lab.write('cat.jpg-wal', '')
     await succeeded(lab.restorePath('cat.jpg'))
+    expect(fs.readdirSync(lab.source)).to.have.members(['cat.jpg', 'dog.jpg', 'trip', 'trip-journal'])
+    expect(displacedContents(lab.home, 'source')).to.have.members([
+      '/cat.jpg: file with photo',
+      '/cat.jpg-shm: file with new',
+      '/cat.jpg-wal: file with new',
+    ])
   })
 
   it('an interrupted restore of a folder blocks backups until that folder is restored', async () => {
     const {programs} = lab
-    lab.wrap('tar', 'exit 2')
+    lab.write('trip/day/2.jpg', 'today')
+    lab.wrap('mv', 'exit 2')
     await failed(lab.restorePath('trip/day'))
     lab.programs = programs
     await succeeded(lab.restorePath('cat.jpg'))

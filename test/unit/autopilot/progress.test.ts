@@ -10,7 +10,7 @@ import {packBytes} from '../../../src/autopilot/destinations/restic/login.js'
 import {followStatus, sizesInStatus, statusVariables} from '../../../src/autopilot/destinations/restic/output/status.js'
 import {sizesInLog} from '../../../src/autopilot/hypervisors/proxmox/tasks.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {metered, startMeter, Transfer} from '../../../src/autopilot/programs/progress.js'
+import {inPhase, metered, startMeter, Transfer} from '../../../src/autopilot/programs/progress.js'
 import {countOutput, pipedBytes} from '../../../src/autopilot/programs/stall.js'
 import {drain} from '../../../src/autopilot/programs/streams.js'
 import {Transfers} from '../../../src/autopilot/runs/transfers.js'
@@ -46,6 +46,16 @@ describe('progress of transfers', () => {
 
     return shown.map((status) => `${status.action} ${transferText(status)}`.trimEnd())
   }
+
+  it('names the phase of a transfer while no data moves', async () => {
+    const transfers = newTransfers()
+    await transfers.track(PHOTOS, async () => {
+      const during = await inPhase('dumping a database', async () => ok(textAfter(transfers, 1)))
+      expect(during._unsafeUnwrap()).to.deep.equal(['dumping a database'])
+      expect(textAfter(transfers, 1)).to.deep.equal(['backing up'])
+      return ok()
+    })
+  })
 
   it('estimates the remaining time from the previous size, until a total is known', async () => {
     const transfers = newTransfers()

@@ -2,7 +2,9 @@ import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import type {RestoreContext, RestoreFailure, Restorer} from '../../../src/autopilot/catalog/restorer.js'
 import type {Backup} from '../../../src/autopilot/catalog/selection.js'
+import {serviceStatus} from '../../../src/autopilot/catalog/status.js'
 import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
+import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {failure} from '../../../src/domain/failure.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
@@ -20,6 +22,7 @@ describe('restore runs', () => {
   let runs: RestoreRuns
   let clock: FakeClock
   let restore: Restorer['restore']
+  let problems: string[]
   let seen: RestoreContext['progress'] | undefined
 
   const succeed: Restorer['restore'] = ({backup}, {progress}) => {
@@ -34,11 +37,14 @@ describe('restore runs', () => {
 
   beforeEach(async () => {
     const drivers = class {
-      source = () => ({restore})
+      source = () => ({restore, capabilities: {}})
     }
     clock = new FakeClock()
-    const settings = {...DEFAULTS, services: [DB]}
+    const monitoring = {...DEFAULTS.monitoring, services: [{name: 'db', checks: []}]}
+    const settings = {...DEFAULTS, monitoring, services: [DB]}
+    problems = []
     autopilot = new StubAutopilot({database: await memoryDatabase(), drivers, settings, timing: clock})
+    autopilot.with(Monitor, {look: async () => problems.shift()})
     runs = new RestoreRuns(autopilot)
     seen = undefined
   })
@@ -55,6 +61,17 @@ describe('restore runs', () => {
     expect(autopilot.state.openRestores('db')).to.deep.equal([])
   })
 
+  it('the status of a service is a problem until its interrupted restore is completed', async () => {
+    const order = {inPlace: true, from: BACKUP}
+    const problem = () => serviceStatus(autopilot, clock.now())[0]?.problem ?? ''
+    restore = failHalfway
+    await runs.restore(DB, order)
+    expect(problem()).to.contain('its restore was not completed')
+    restore = succeed
+    await runs.restore(DB, order)
+    expect(problem()).not.to.contain('its restore was not completed')
+  })
+
   it('a restore of another backup replaces a partial one, and inherits only the state of the guest', async () => {
     restore = failHalfway
     await runs.restore(DB, {inPlace: true, from: BACKUP})
@@ -62,6 +79,21 @@ describe('restore runs', () => {
     restore = succeed
     await runs.restore(DB, {inPlace: true, from: {...BACKUP, id: 'b0'}})
     expect(seen).to.deep.equal({before: {...BEFORE, isPartial: true}})
+    expect(autopilot.state.openRestores('db')).to.deep.equal([])
+  })
+
+  it('a restore waits for the health checks of a service that it started, and fails without blaming the backup', async () => {
+    restore = (request, context) => {
+      context.onProgress({before: BEFORE})
+      return succeed(request, context)
+    }
+    problems = ['still starting']
+    expect((await runs.restore(DB, {inPlace: true, from: BACKUP})).isOk()).to.equal(true)
+    problems = Array.from({length: 100}, () => 'HTTP 502')
+    expect((await runs.restore(DB, {inPlace: true, from: BACKUP}))._unsafeUnwrapErr()).to.include({
+      kind: 'task-failed',
+      message: 'db was restored, but its health check fails: HTTP 502',
+    })
     expect(autopilot.state.openRestores('db')).to.deep.equal([])
   })
 

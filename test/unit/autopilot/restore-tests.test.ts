@@ -180,7 +180,7 @@ describe('restore tests', () => {
 
   it('a file test compares the restored files with the file list, and deletes them', async () => {
     fileList = [{...CAT, sha256: checksumOf('meow')}]
-    expect(await test(photos)).to.deep.include({checks: ['1 file'], phases: {restore: 5}})
+    expect(await test(photos)).to.deep.include({checks: ['1 file'], phases: {restore: 5, check: 0}})
     expect(fs.existsSync(folder)).to.equal(false)
   })
 

@@ -1,12 +1,13 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import type {AvailableUpdate, Updater, WayBack} from '../../../src/autopilot/settings/update.js'
+import type {AgeRule, AvailableUpdate, Updater, RollbackPoint} from '../../../src/autopilot/settings/update.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
-import {RollbackRuns} from '../../../src/autopilot/runs/rollbacks.js'
-import {UpdateRuns} from '../../../src/autopilot/runs/updates.js'
+import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
+import {UpdateRuns} from '../../../src/autopilot/update-runs/updates.js'
 import {UPDATES} from '../../../src/autopilot/cli/run-words.js'
+import {ageTogether} from '../../../src/autopilot/updates/age.js'
 import {updatesText} from '../../../src/autopilot/updates/found.js'
 import {interruptedSteps} from '../../../src/autopilot/runs/history.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
@@ -28,7 +29,7 @@ class Shop implements Updater {
   version = 1
   newest = 2
   bad = new Set<number>()
-  kept: (WayBack & {readonly version: number})[] = []
+  kept: (RollbackPoint & {readonly version: number})[] = []
   /** Every call that changed something. */
   readonly done: string[] = []
 
@@ -36,6 +37,7 @@ class Shop implements Updater {
 
   available = async () =>
     ok(this.newest === this.version ? [] : [{name: 'shop', installed: `${this.version}`, available: `${this.newest}`}])
+  applyAge = async (found: readonly AvailableUpdate[], rule: AgeRule) => ok(ageTogether(found, rule))
   keep = async (run: string) => {
     const way = {id: `snapshot-${run}`, run, time: this.clock.now(), version: this.version}
     this.kept.unshift(way)
@@ -48,13 +50,13 @@ class Shop implements Updater {
   }
   probe = async (): Promise<Result<void, Failure>> =>
     this.bad.has(this.version) ? err(failure('check-failed', 'it does not start')) : ok(undefined)
-  rollBack = async ({id}: WayBack) => {
+  rollBack = async ({id}: RollbackPoint) => {
     this.version = this.kept.find((one) => one.id === id)!.version
     this.done.push(`back to ${this.version}`)
     return ok(undefined)
   }
   waysBack = async () => ok(this.kept)
-  forget = async ({id}: WayBack) => {
+  forget = async ({id}: RollbackPoint) => {
     this.kept = this.kept.filter((one) => one.id !== id)
     return ok(undefined)
   }

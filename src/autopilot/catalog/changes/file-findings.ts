@@ -1,5 +1,5 @@
 import {counted} from '../../../domain/text/lines.js'
-import {isWithin} from '../../programs/compose-project.js'
+import {isWithin} from '../../programs/paths.js'
 import type {FileEntry, FindingDraft, Hold} from '../records.js'
 import {type Comparison, contains, hasContents, isGone, type Loss} from './compare.js'
 import {commonTree, parentOf, withoutNumbers} from './paths.js'

@@ -1,4 +1,4 @@
-import {isWithin} from '../../programs/compose-project.js'
+import {isWithin} from '../../programs/paths.js'
 import type {Component} from '../../settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../records.js'
 import {type BaselineHistory, nextBaselines} from './baselines.js'
@@ -124,6 +124,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
     .flatMap((draft) => pathsOfFinding(draft, input))
   const roots = (previous?.components ?? input.components)
     .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
+    // An SQLite database that was only detected is an ordinary file of its folder.
+    .filter(({database, mayBeEmpty}) => database === undefined || mayBeEmpty === undefined)
     .flatMap((component) => pathsOf(component))
   return {
     service,

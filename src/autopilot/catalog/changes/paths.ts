@@ -1,5 +1,5 @@
 import {createHash} from 'node:crypto'
-import {isWithin} from '../../programs/compose-project.js'
+import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 
 export function parentOf(path: string): string {

@@ -1,5 +1,5 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {isWithin} from '../../programs/compose-project.js'
+import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from './compare.js'
 import {memoized, nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'

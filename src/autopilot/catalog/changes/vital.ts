@@ -1,4 +1,4 @@
-import {isWithin} from '../../programs/compose-project.js'
+import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 import {type Comparison, isGone} from './compare.js'
 import {nameOf, withoutNumbers} from './paths.js'

@@ -20,19 +20,23 @@ import type {AutopilotSettings} from '../../settings/settings.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
 import {AutopilotCommand} from '../command.js'
 import {programFor} from '../deploy/place.js'
-import {reportSpace} from '../findings.js'
+import {reportSpace, reportUncovered} from '../findings.js'
 import {hasSystemd} from '../install.js'
+import {databaseLines} from '../output/databases.js'
 import {isSimulated, simulatedHosts} from '../simulation.js'
 import {sendTestMessage} from '../test-message.js'
 import {capacityLine} from './backend.js'
 import type {Given, Topic} from './choices.js'
+import {proposeDatabases} from './databases.js'
+import {uncoveredData} from '../../services/uncovered.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {spaceFor, type Surroundings} from './space.js'
 
 /** Questions that have no flag themselves, with that of the question after them. */
 const LEADS_TO = dictionary<string>({'?guests': '--except', '?copy': '--copy-to'})
 
-const WITHOUT_CLUSTER = 'to back up folders without Proxmox VE: homelab autopilot init --root /mnt/backups'
+const WITHOUT_CLUSTER =
+  'to back up Docker applications and folders without Proxmox VE: homelab autopilot init --root /mnt/backups --host localhost'
 
 /** Base of the command that writes the autopilot file. */
 export abstract class InitCommand extends AutopilotCommand {
@@ -86,8 +90,9 @@ export abstract class InitCommand extends AutopilotCommand {
       )
   }
 
-  /** Says whether the backups of files will fit, or how many files would. */
+  /** Names the Docker data that is left out, and says whether the backups of files will fit, or how many files would. */
   protected async reportFileSpace(settings: AutopilotSettings): Promise<void> {
+    await reportUncovered(this, await uncoveredData(settings.services, this.programs))
     if (settings.backup.root === undefined) return
     const services = settings.services.filter((service) => service.backup && !isInCluster(service))
     this.progress.start('estimate what the backups of files need')
@@ -107,8 +112,31 @@ export abstract class InitCommand extends AutopilotCommand {
     const programs = this.programs.withSimulation(() => simulated)
     const found = await this.unwrap(servicesOnHosts(hosts, programs, place))
     for (const [host, services] of found)
-      if (services.length === 0) this.note(`no virtual machines of libvirt and no Compose projects found on ${host}`)
-    return [...found.values()].flat()
+      if (services.length === 0) this.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
+    return this.withDatabases(file, [...found.values()].flat(), programs)
+  }
+
+  /** Says which databases the services have, and adds the setting that some of them need. */
+  private async withDatabases(
+    file: string,
+    hosted: readonly FoundService[],
+    programs: Programs,
+  ): Promise<FoundService[]> {
+    if (hosted.length === 0) return []
+    const draft = await this.load({file, text: draftText(undefined, {hosted, root: '/'})})
+    const completed: FoundService[] = []
+    for (const [index, found] of hosted.entries()) {
+      const service = draft.unwrapOr(undefined)?.services[index]
+      this.progress.start(`look for databases in ${found.name}`)
+      const proposal = service && (await proposeDatabases(service, programs))
+      this.progress.stop()
+      if (proposal?.isErr() === true) await this.warning(proposal.error.message)
+      const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+      for (const line of databaseLines(service?.name ?? found.name, plans)) this.note(line)
+      completed.push(isPaused ? {...found, consistency: 'pause'} : found)
+    }
+
+    return completed
   }
 
   /** Asks for the password of the mail server; absent if there is a file with it, or the server needs none. */

@@ -18,6 +18,9 @@ export function newOnHosts(
 function isSame(service: ServiceSettings, {host, name, nameSetting, settings = {}, type}: FoundService): boolean {
   const known = service as unknown as Readonly<Record<string, unknown>>
   const place = nameSetting === undefined ? settings : {[nameSetting]: name}
-  const isThere = Object.entries(place).every(([key, value]) => (known[key] ?? service.name) === value)
+  // Without `project`, a service means the project in its folder, whatever that is called.
+  const isThere = Object.entries(place).every(
+    ([key, value]) => (known[key] ?? (key === 'project' ? value : key === nameSetting && service.name)) === value,
+  )
   return service.type === type && addressOf(service.host) === (host ?? 'localhost') && isThere
 }

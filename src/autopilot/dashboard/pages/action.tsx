@@ -62,7 +62,7 @@ export function ActionPage({action: {label}, digest, path, plan, refusal, servic
             {answer !== undefined && (
               <label>
                 <span>
-                  Data is lost. To confirm, type <b>{answer}</b>
+                  This replaces the current data. To confirm, type <b>{answer}</b>
                 </span>
                 <input name="answer" autocomplete="off" required />
               </label>

@@ -131,7 +131,9 @@ export function RunPage({clock, run, transfers}: RunProps) {
                 <td class="number">{durationOf(step, clock.now)}</td>
                 <td class="text">
                   {step.summary}
-                  {[hint, placeOf(step)].map((text) => typeof text === 'string' && <small>{text}</small>)}
+                  {[hint, placeOf(step), ...undoLines(step)].map(
+                    (text) => typeof text === 'string' && <small>{text}</small>,
+                  )}
                 </td>
               </tr>
             )
@@ -147,6 +149,12 @@ function placeOf({result = {}}: StepRow): string | undefined {
   const {name, node, target, vmid} = result
   if (typeof vmid === 'number') return `${String(name)} (${vmid}) on ${String(node)}`
   return typeof target === 'string' && target !== '/' ? `in ${target}` : undefined
+}
+
+/** Says where a restore in place has moved the previous files, and how to put them back. */
+function undoLines({result = {}}: StepRow): string[] {
+  const {summary, undoCommand} = result
+  return undoCommand !== undefined && typeof summary === 'string' ? summary.split('\n').slice(1) : []
 }
 
 function durationOf({endedAt, outcome, startedAt}: StepRow, now: number): string {

@@ -164,8 +164,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       locate(autopilot, destination, address, true)
         .andThen((site) => ensureRepository(autopilot, site))
         .andThen((opened) => beginUpload(opened, target, autopilot, label, options)),
-    get: (receipt, onDamage) =>
-      startReading(receipt, 'fresh', onDamage).map((reading) => payloadOf(reading, autopilot.programs)),
+    get: (receipt, onDamage) => startReading(receipt, 'fresh', onDamage).map((reading) => payloadOf(reading)),
     files,
     verify,
     delete: remove,

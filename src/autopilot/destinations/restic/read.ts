@@ -1,13 +1,12 @@
 import {err, errAsync, okAsync, safeTry} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {collector, type FileQuery} from '../../catalog/destination.js'
+import {METADATA_FOLDER} from '../../catalog/metadata.js'
 import {unreadable, type Async, type Payload, type Sink, type Snapshot} from '../../catalog/payload.js'
 import type {Damage, FileEntry} from '../../catalog/records.js'
-import type {Programs} from '../../programs/program.js'
-import {drain} from '../../programs/streams.js'
 import {filesInTar} from '../../sources/unpack.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
-import {includeOption, prepareOverwrite, sparseOption} from './in-place.js'
+import {extractFiles, readFiles} from './files.js'
 import {UNREADABLE} from './messages.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
@@ -28,7 +27,7 @@ export interface Reading extends OpenRepository {
 }
 
 /** Returns the forms in which a snapshot can be read. restic checks every blob against the snapshot's ID. */
-export function payloadOf(reading: Reading, programs: Programs): Payload {
+export function payloadOf(reading: Reading): Payload {
   const {record, repository, service} = reading
   const {restic} = repository
   const contents = contentsOf(record, service)
@@ -38,25 +37,12 @@ export function payloadOf(reading: Reading, programs: Programs): Payload {
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
 
   const files: Snapshot['files'] = {
-    extract: (folder, path = '/') =>
-      sparseOption(restic)
-        .andThen((sparse) => restic.run(['restore', record.id, '--target', folder, ...sparse, ...includeOption(path)]))
-        .map(() => undefined)
-        .orElse((failed) => explain(reading, failed, folder)),
-    prepareOverwrite: (roots, path = '/') =>
-      prepareOverwrite(roots, {
-        service,
-        id: record.id,
-        path,
-        restic,
-        programs,
-        list: (onNode) =>
-          listNodes(restic, record.id, onNode, {paths: [path]}).orElse((failed) => explain(reading, failed)),
-        read: (sink) =>
-          // The names of some extended attributes do not fit into a tar archive. A zip archive has none, but reads the same data.
-          dump(reading, sink, path).orElse((failed) =>
-            failed.message.includes('cannot encode header') ? dump(reading, drain, path, 'zip') : err(failed),
-          ),
+    extract: (folder, paths = ['/']) =>
+      extractFiles(restic, record.id, folder, paths).orElse((failed) => explain(reading, failed, folder)),
+    read: (path, onFile) =>
+      readFiles(path, onFile, {
+        find: (pattern, sink) => pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink),
+        dump: (sink, format) => dump(reading, sink, path, format),
       }),
   }
   return {snapshot: {...snapshot, files}, stream: {format: 'tar', read}}
@@ -70,7 +56,7 @@ export function listFiles(reading: Reading, query?: FileQuery): Async<readonly F
   const {add, files} = collector(query)
 
   // The directories above the snapshot's paths are all that a shallow listing of their parents shows.
-  const roots = query?.isShallow ? ['/'] : record.paths
+  const roots = query?.isShallow ? ['/'] : [...record.paths, METADATA_FOLDER]
   function onNode(node: Node): void {
     const entry = entryOf(node, roots)
     if (entry !== undefined) add(entry)
@@ -93,10 +79,14 @@ function readerOf(reading: Reading): SnapshotReader {
 
 /** @param path a directory, which is read as an archive, or a regular file, which is read as it is */
 function dump(reading: Reading, sink: Sink, path = '/', format = 'tar'): Async<void> {
-  const {record, repository, service} = reading
+  const {record, service} = reading
   const isTree = [FILES, INDEXED].includes(contentsOf(record, service).format)
   const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
-  return repository.restic
+  return pipe(reading, args, sink)
+}
+
+function pipe(reading: Reading, args: readonly string[], sink: Sink): Async<void> {
+  return reading.repository.restic
     .pipe(args, sink)
     .mapErr(unreadable)
     .andThen(({failure: failed, isSinkFailure}) => {

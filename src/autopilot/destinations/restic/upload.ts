@@ -17,8 +17,10 @@ import type {OpenRepository} from './open.js'
 import {
   backupTags,
   CHECKPOINT,
+  contentsOf,
   FILES,
   hasTags,
+  INDEXED,
   isBackupOf,
   isCheckpointOf,
   receiptOf,
@@ -114,19 +116,22 @@ function upload(
   function writeDraft({fileSet, stream, tree}: Payload): Async<Draft> {
     const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
-      if (tree !== undefined) return writeTree(writing, tree, yield* usableParent())
-      if (fileSet !== undefined && stream !== undefined && mirrors !== undefined)
-        return writeMirror(writing, {fileSet, stream}, mirrors, yield* usableParent())
+      const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
+      // Each switch between a mirror and direct reads makes restic read all files again, so a mirrored service stays mirrored.
+      const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
+      if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
+        return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
+      if (tree !== undefined) return writeTree(writing, tree, base?.id)
       if (stream !== undefined) return writeStream(writing, stream)
       return fail('not-supported', `a restic repository cannot store this backup of ${service}`)
     })
   }
 
-  function usableParent(): Async<string | undefined> {
+  function usableParent(): Async<SnapshotRecord | undefined> {
     if (parent === undefined || integrity.damageOf()(parent.id) !== undefined) return okAsync(undefined)
     return repository.recentSnapshots([parent.id]).map((snapshots) => {
       const found = snapshots.find(({id}) => id === parent.id)
-      return found !== undefined && (key === undefined || trustOf(found, key) === 'signed') ? found.id : undefined
+      return found !== undefined && (key === undefined || trustOf(found, key) === 'signed') ? found : undefined
     })
   }
 

@@ -1,13 +1,12 @@
-import fs from 'node:fs'
 import type {Writable} from 'node:stream'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {METADATA_FOLDER} from '../../catalog/metadata.js'
 import type {Async, FileTree, Stream} from '../../catalog/payload.js'
 import type {Label} from '../../catalog/records.js'
-import {exactly, patternsBelow, TarListing} from '../../programs/tar.js'
+import {TarListing} from '../../programs/tar.js'
 import {
   changedDirectory,
   entryOf,
@@ -21,6 +20,7 @@ import {
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {Outcome, RunOptions} from './restic.js'
+import {deletedFiles, INCOMPLETE, requirePaths, selectionOf} from './direct/selection.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'
 
 const summarySchema = z.object({
@@ -33,15 +33,12 @@ const summarySchema = z.object({
   dirs_new: z.int(),
   dirs_changed: z.int(),
 })
-const unreadSchema = z.object({message_type: z.literal('error'), item: z.string()})
 /** Nearly all lines of a verbose backup begin like this. Parsing them would cost as much as the backup. */
 const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
 /** `restic ls` compares each entry with each directory that it is given. */
 const MAX_LISTED_DIRECTORIES = 100
 /** A low `GOGC` would cost a third more CPU while restic walks many small files. This is Go's default. */
 export const WALKING: RunOptions = {variables: {GOGC: '100'}}
-/** The exit code of `restic backup` if some files could not be read. */
-export const INCOMPLETE = 3
 
 export interface Writing {
   readonly repository: Repository
@@ -81,18 +78,18 @@ interface BackupOutcome extends Outcome {
  */
 export function writeTree(writing: Writing, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
-    const {folder} = writing.repository
-    const excludedPaths = folder === undefined ? tree.excludedPaths : [folder.path, ...tree.excludedPaths]
-    const patterns = [...excludedPaths.map((file) => exactly(file)), ...patternsBelow(tree.paths, tree.exclude)]
-    const selection = [...patterns.map((pattern) => `--exclude=${pattern}`), '--', ...tree.paths]
+    const {stagingFolder} = tree
+    const selection = selectionOf(tree, writing.repository)
+    const roots = stagingFolder === undefined ? tree.paths : [...tree.paths, METADATA_FOLDER]
+    const options = {...WALKING, ...defined({cwd: stagingFolder})}
 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
-    let outcome = yield* backUp(writing, [...base, ...selection], WALKING)
+    let outcome = yield* backUp(writing, [...base, ...selection], options)
     // restic also reports an incomplete backup if the parent has lost data.
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
     const isIncremental = parent !== undefined && !isParentDamaged
-    if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], WALKING)
+    if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
     yield* requirePaths(tree)
     const deleted = deletedFiles(outcome)
     if (outcome.failure !== undefined && deleted.length === 0) return err(outcome.failure)
@@ -101,14 +98,14 @@ export function writeTree(writing: Writing, tree: FileTree, parent: string | und
     const {entries, parentLength, record} = yield* listSnapshot(
       writing,
       outcome,
-      tree.paths,
+      roots,
       isIncremental ? parent : undefined,
     )
     const hasModifiedFiles = !isIncremental || summary?.files_changed !== 0
     const hasSamePaths =
       summary?.files_new === 0 &&
       parentLength === entries.length &&
-      !tree.paths.some((root) => root === '/' || changedDirectories.has(root))
+      !roots.some((root) => root === '/' || changedDirectories.has(root))
     return ok({
       record,
       contents: {format: FILES},
@@ -276,27 +273,4 @@ export function loadSnapshot(
     repository.remember(record)
     return ok(record)
   })
-}
-
-/** restic 0.14 succeeds even if one of several paths is missing, or disappears during the backup. */
-function requirePaths({paths}: FileTree): Result<void, Failure> {
-  const missing = paths.find((file) => isGone(file))
-  return missing === undefined ? ok() : fail('not-found', `${missing} does not exist`)
-}
-
-/** Returns the files that restic could not read, if all of them have been deleted and nothing else went wrong. */
-function deletedFiles({code, stderr}: Outcome): string[] {
-  if (code !== INCOMPLETE) return []
-  const lines = trimmedLines(stderr).filter((line) => !line.includes('at least one source file could not be read'))
-  const files = lines.flatMap((line) => parseJson(line, unreadSchema)?.item ?? [])
-  return files.length === lines.length && files.every((file) => isGone(file)) ? [...new Set(files)] : []
-}
-
-function isGone(file: string): boolean {
-  try {
-    // Names that are not UTF-8 cannot be looked up.
-    return !file.includes('\uFFFD') && fs.lstatSync(file, {throwIfNoEntry: false}) === undefined
-  } catch {
-    return false
-  }
 }

@@ -3,12 +3,22 @@ import {createGunzip} from 'node:zlib'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Async, FileSet, ListedFile, Sink} from '../../catalog/payload.js'
+import {startWithoutInput} from '../../programs/long-command.js'
+import {isWithin} from '../../programs/paths.js'
 import {failureOfProgram, type Program, type Programs, type RemoteHost} from '../../programs/program.js'
 import {metered} from '../../programs/progress.js'
 import {drain, splitRecords, type Chunks} from '../../programs/streams.js'
 import {readEntries} from '../../programs/tar-entries.js'
-import {toBytes} from '../../programs/tar-format.js'
-import {absoluteName, ATTRIBUTES, exclusions, relative, TAR_ACCEPTED} from '../../programs/tar.js'
+import {toBytes, type ByteString} from '../../programs/tar-format.js'
+import {
+  absoluteName,
+  ATTRIBUTES,
+  exclusions,
+  relative,
+  stagedNames,
+  TAR_ACCEPTED,
+  type StagedFiles,
+} from '../../programs/tar.js'
 import {LIST, READ, REQUIRE_TOOLS, UNSUPPORTED} from './scripts.js'
 
 const RECORD = /^(\d+) (\d+) ((\d+) (\d+) ([\da-f]+) \d+ \d+ [\d.-]+ ([\d.-]+)) (\..*)$/s
@@ -26,8 +36,7 @@ export interface FileSetSelection {
   readonly paths: readonly string[]
   readonly exclude: readonly string[]
   readonly excludedPaths?: readonly string[]
-  /** Files that were made for this backup, such as database dumps: where each one is, and its path in the backup. */
-  readonly extraFiles?: ReadonlyMap<string, string>
+  readonly staged?: StagedFiles | undefined
 }
 
 /** Returns why a host cannot offer a `FileSet`, or undefined if it can or is unreachable. */
@@ -38,15 +47,21 @@ export async function missingTools(host: RemoteHost | undefined, programs: Progr
 
 /** Offers the files that `packingProgram` would pack, so that a destination can ask for the changed ones only. */
 export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
-  const {excludedPaths = [], extraFiles = new Map<string, string>(), host, paths, root = '/'} = selection
-  const storedPaths = new Map([...extraFiles].map(([source, stored]) => [toBytes(source), toBytes(stored)]))
-  const sourcePaths = new Map([...storedPaths].map(([source, stored]) => [stored, source]))
+  const {excludedPaths = [], host, paths, root = '/', staged = {folder: '', paths: []}} = selection
+  const folder = toBytes(staged.folder)
+  const stagedPaths = staged.paths.map((path) => toBytes(path))
+  const isStaged = (path: ByteString): boolean => stagedPaths.some((top) => isWithin(path, top))
+  const sourcePath = (path: ByteString): ByteString => (isStaged(path) ? folder + path : path)
+
+  function storedPath(source: ByteString): ByteString {
+    const path = source.slice(folder.length)
+    return source.startsWith(folder) && isStaged(path) ? path : source
+  }
 
   function list(onFile: (file: ListedFile) => void): Async<readonly string[]> {
-    const unfiltered = [...extraFiles.keys()].map((path) => relative(path))
     const filtered = [...exclusions(selection, excludedPaths), '--', ...paths.map((path) => relative(path))]
-    const args = ['-c', LIST, root, ...unfiltered, ...(paths.length === 0 ? [] : filtered)]
-    const missing = new Set([...paths, ...extraFiles.keys()].map((path) => absoluteName(toBytes(path))))
+    const args = ['-c', LIST, root, ...stagedNames(staged), ...(paths.length === 0 ? [] : filtered)]
+    const missing = new Set([...paths.map((path) => absoluteName(toBytes(path))), ...stagedPaths])
     const total = missing.size
 
     async function parse(records: AsyncIterable<string>): Promise<void> {
@@ -55,13 +70,13 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         const file = now === undefined ? undefined : parseRecord(record, now)
         now ??= Number(record)
         if (file === undefined) continue
-        missing.delete(file.path)
-        const stored = storedPaths.get(file.path)
-        onFile(stored === undefined ? file : {path: stored, sizeBytes: file.sizeBytes})
+        const path = storedPath(file.path)
+        missing.delete(path)
+        onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Patterns may exclude a whole path, but nothing applies to the extra files.
-      if (missing.size === total || [...storedPaths.keys()].some((path) => missing.has(path)))
+      // Patterns may exclude a whole path, but they do not apply to staged files.
+      if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }
 
@@ -72,10 +87,10 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
   const read: FileSet['read'] = (chosen, onFile) => {
     const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
     const names = ['--hard-dereference', '--no-recursion', '--null', '--no-unquote', '--files-from=-']
-    const input = Buffer.from(chosen.map((path) => `.${sourcePaths.get(path) ?? path}\0`).join(''), 'latin1')
+    const input = Buffer.from(chosen.map((path) => `.${sourcePath(path)}\0`).join(''), 'latin1')
     const sink: Sink = async (bytes) => {
       for await (const {entry, take} of readEntries(metered(bytes)))
-        await onFile({...entry, path: storedPaths.get(entry.path) ?? entry.path}, take)
+        await onFile({...entry, path: storedPath(entry.path)}, take)
     }
 
     return runScript({command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}, programs, sink, input)
@@ -102,9 +117,9 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
 /** Passes the output of a script to `sink`, and returns the warnings of tar. */
 function runScript(program: Program, programs: Programs, sink: Sink, input?: Buffer): Async<readonly string[]> {
   async function run(): Promise<Result<readonly string[], Failure>> {
-    const script = programs.start(program)
+    const script = input === undefined ? startWithoutInput(program, programs) : programs.start(program)
     const {stdin, stdout} = script.process
-    stdin.end(input)
+    if (input !== undefined) stdin.end(input)
     // Node discards the unread output of a program that exits, unless there is a listener.
     stdout.on('readable', () => {})
     async function* output(): Chunks {

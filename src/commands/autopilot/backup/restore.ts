@@ -5,15 +5,19 @@ import {ok, okAsync, safeTry} from 'neverthrow'
 import {findPart, type WantedPath} from '../../../autopilot/browse/listing.js'
 import type {Async} from '../../../autopilot/catalog/payload.js'
 import type {RestoreTarget} from '../../../autopilot/catalog/restorer.js'
-import type {Backup} from '../../../autopilot/catalog/selection.js'
+import {shortBackupId, type Backup} from '../../../autopilot/catalog/selection.js'
 import {
   backupFlags,
   backupToRestore,
+  performRestore,
   restorePath,
+  undoFlag,
+  undoRestore,
   withCopies,
   type RestoreCommand,
 } from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
+import {withDate} from '../../../autopilot/cli/held-backups.js'
 import {RestoreRuns, type RestoreOrder} from '../../../autopilot/jobs/restore.js'
 import {clearFolder, isEmptyOrNew} from '../../../autopilot/sources/restore-files.js'
 import {carryOut} from '../../../cli/change.js'
@@ -27,6 +31,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
     'If files were lost or changed and an earlier backup is held for that reason, the command asks which backup to restore. Without a terminal, or with --yes or --json, it restores the latest backup and prints a warning.',
     'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
+    'After a restore in place, the folders of the service equal the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
     'With --path, only one file or folder is restored: to the current folder, to the folder that you pass to --to, or with --in-place to its original location. The service is not stopped.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
@@ -34,6 +39,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %> photos --to /tmp/photos',
     '<%= config.bin %> <%= command.id %> photos --path trip/2.jpg --to .',
     '<%= config.bin %> <%= command.id %> photos --path trip --in-place',
+    '<%= config.bin %> <%= command.id %> photos --undo',
     '<%= config.bin %> <%= command.id %> nextcloud --as nextcloud-test',
     '<%= config.bin %> <%= command.id %> pve1-config --before 2d --to ./old-config',
   ]
@@ -51,6 +57,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
       exclusive: ['as', 'to'],
     }),
     path: textFlag('Restore only this file or folder.', 'PATH'),
+    undo: undoFlag,
     ...backupFlags,
     ...dryRunFlag,
     ...confirmFlags,
@@ -61,29 +68,28 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupRestore)
     const [service] = await this.services([args.service])
-    const autopilot = await this.open()
-    const context = {command: this, autopilot, service: service!, flags}
-    this.checkFlags(context)
-    if (flags.path !== undefined && flags['in-place'])
-      this.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service!))
+    const context = {command: this, autopilot: await this.open(), service: service!, flags}
+    if (flags.undo) return undoRestore(context)
+    this.checkFlags(context, flags['in-place'])
     const backup = await backupToRestore(context, !flags.yes && this.format !== 'json')
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     return this.restore(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})
   }
 
-  private checkFlags({autopilot, flags, service}: RestoreCommand): void {
+  private checkFlags({autopilot, flags, service}: RestoreCommand, inPlace: boolean): void {
     const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
     if (flags.as !== undefined && !asNewGuest)
       this.fail('usage', '--as cannot be used with files', {hint: 'Use --to DIR'})
     const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
     if (!isPossible)
       this.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
+    if (flags.path !== undefined && inPlace) this.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
   }
 
   private async restore(context: RestoreCommand, chosen: Backup, where: RestoreTarget): Promise<object> {
     const {autopilot, flags, service} = context
-    const {target} = where
+    const {inPlace, target} = where
     const runs = autopilot.part(RestoreRuns)
     const orderFor = (from: Backup, wanted: WantedPath | undefined): Async<RestoreOrder> =>
       wanted === undefined
@@ -105,7 +111,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
         if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
         // A copy may store hard links differently, so that the confirmed path is looked up again.
         const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
-        const {summary: text, ...result} = yield* await runs.restore(service, current)
+        const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
         summary = text
         return ok(result)
       })
@@ -113,9 +119,9 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const {confirmation, preview, text, warnings} = plan
     const apply = (): Async<object> => withCopies(context, backup, restoreFrom)
     return carryOut(this, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
-      planned: () => text,
+      planned: () => (inPlace ? withDate(text, backup) : text),
       done: () => summary,
-      progress: `restore ${part?.path ?? backup.id}`,
+      progress: `restore ${part?.path ?? shortBackupId(backup.id)}`,
       ...('target' in preview && {nameKey: 'target'}),
       ...defined({question: confirmation?.question, answer: confirmation?.name}),
     })

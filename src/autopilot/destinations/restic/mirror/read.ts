@@ -6,7 +6,7 @@ import {ResultAsync, safeTry} from 'neverthrow'
 import {collector, type FileQuery} from '../../../catalog/destination.js'
 import {sinkFailure, type Async, type Sink, type Stream} from '../../../catalog/payload.js'
 import type {FileEntry} from '../../../catalog/records.js'
-import {isWithin} from '../../../programs/compose-project.js'
+import {isWithin} from '../../../programs/paths.js'
 import {drain, type Chunks} from '../../../programs/streams.js'
 import {
   ARCHIVE_END,

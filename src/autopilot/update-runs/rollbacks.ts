@@ -1,18 +1,45 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {Updater, WayBack} from '../settings/update.js'
+import type {Updater, RollbackPoint} from '../settings/update.js'
+import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {momentsIn} from '../../domain/time/zone.js'
+import {shortBackupId, type Backup} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
-import {failureText, ServiceRuns, type Notice, type RunOptions, type RunResult} from './service-runs.js'
+import {failureText, ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
+import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface Return {
   /** `rolledBack` is recorded so that a continued run does not roll back twice, which would delete newer data of the service. */
   readonly phase: 'rollBack' | 'rolledBack'
-  readonly wayBack: WayBack
+  readonly wayBack: RollbackPoint
+  /** Set once the old images have failed, and the backup from before the update is being restored. */
+  readonly restore?: {readonly run: string; readonly backup: string}
 }
+
+/** The restore that a rollback needed. */
+export interface RestoredData {
+  /** ID of the backup from before the update. */
+  readonly backup: string
+  /** Says what was restored, and where the replaced data was moved. */
+  readonly summary: string
+}
+
+export interface RollbackOptions extends RunOptions {
+  /** Decides whether a backup is restored, because the old version does not work with the current data. Default: no. */
+  readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
+}
+
+/** After these failures the old version was not even tried, so they say nothing about the data. */
+const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
+  'conflict',
+  'not-found',
+  'not-supported',
+  'refused',
+  'unreachable',
+])
 
 /** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
 const STEADY = 3
@@ -20,12 +47,49 @@ const PAUSE_MS = 5000
 /** How long a service may need to start, e.g. after a restart of its guest. */
 const SETTLE_MS = 300_000
 /** Base of runs that change a service, and then check whether it works. */
-export abstract class CheckedChanges<T extends object> extends ServiceRuns<T, RunOptions> {
+export abstract class CheckedChanges<T extends object, Options extends RunOptions> extends ServiceRuns<T, Options> {
   /**
-   * Rolls a service back, and checks whether it works.
+   * Rolls a service back, and checks whether it works. If it does not, restores the backup from before the update.
    * @param to the target of the rollback, which is recorded so that another process can continue
    */
   protected async rollBackTo(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    to: Return,
+    options: RollbackOptions,
+  ): Promise<Result<RestoredData | undefined, Failure>> {
+    const {name} = service
+    const {confirmRestore, onPhase, signal} = options
+    const backups = this.autopilot.part(UpdateBackups)
+    let {restore} = to
+    if (restore === undefined) {
+      const back = await this.returnToOldVersion(run, service, updater, to, signal)
+      if (back.isOk()) return ok(undefined)
+      const backup = backups.find(to.wayBack.run, service)
+      if (backup === undefined || signal.aborted) return err(back.error)
+      const hint = `To restore the backup from before the update: ${restoreCommand(service, backup)}`
+      if (NOT_TRIED.has(back.error.kind) || (await confirmRestore?.(backup, back.error.message)) !== true)
+        return err({...back.error, hint: [back.error.hint, hint].filter(Boolean).join('. ')})
+      const planned = await backups.planRestore(service, backup)
+      if (planned.isErr()) return err(notRestored(backup.id, planned.error))
+      restore = {run: planned.value, backup: backup.id}
+      this.autopilot.state.setProgress(run, name, {...to, restore})
+    }
+
+    onPhase?.(`${name}: restore the backup from before the update`)
+    const {backup} = restore
+    const restored = await backups.restore(run, service, restore.run, options)
+    if (restored.isErr()) return err(notRestored(backup, restored.error))
+    const problem = await this.settle(name, updater, signal)
+    return problem === undefined
+      ? ok({backup, summary: restored.value})
+      : fail('check-failed', `it does not work with the data from before the update either: ${problem}`, {
+          hint: restored.value,
+        })
+  }
+
+  private async returnToOldVersion(
     run: string,
     {name}: ServiceSettings,
     updater: Updater,
@@ -78,14 +142,15 @@ export interface Rollback {
   /** The restored snapshot or images. `time` is when they were saved. */
   readonly wayBack: string
   readonly time: string
+  readonly restored?: RestoredData
 }
 
 /** Runs that undo the last update of services. */
-export class RollbackRuns extends CheckedChanges<Rollback> {
+export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
   protected readonly kind = 'rollback'
 
   /** Returns the newest saved state of a service. */
-  async find({name}: ServiceSettings, updater: Updater): Promise<Result<WayBack, Failure>> {
+  async find({name}: ServiceSettings, updater: Updater): Promise<Result<RollbackPoint, Failure>> {
     return (await updater.waysBack()).andThen(([newest]) =>
       newest === undefined
         ? fail('not-found', `${name} has no snapshot of an update`, {
@@ -96,7 +161,7 @@ export class RollbackRuns extends CheckedChanges<Rollback> {
   }
 
   /** Rolls a service back to the confirmed state, even if a later update has saved a newer one since. */
-  returnTo(service: ServiceSettings, wayBack: WayBack, options: RunOptions): Promise<RunResult<Rollback>> {
+  returnTo(service: ServiceSettings, wayBack: RollbackPoint, options: RollbackOptions): Promise<RunResult<Rollback>> {
     const run = this.plan([service])
     this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack} satisfies Return)
     return this.carryOut(run, [service], options)
@@ -104,9 +169,9 @@ export class RollbackRuns extends CheckedChanges<Rollback> {
 
   protected notice(result: Result<Rollback, Failure>): Notice {
     return result.match(
-      ({time}): Notice => ({
+      ({restored, time}): Notice => ({
         event: 'rollback_executed',
-        text: `back to its state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}`,
+        text: `back to its state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
       }),
       (failed) => ({event: 'update_failed', text: failureText(failed)}),
     )
@@ -115,7 +180,7 @@ export class RollbackRuns extends CheckedChanges<Rollback> {
   protected async work(
     run: string,
     service: ServiceSettings,
-    {signal}: RunOptions,
+    options: RollbackOptions,
     {result: before}: Step,
   ): Promise<Result<Rollback, Failure>> {
     const updater = await this.autopilot.part(Updaters).of(service)
@@ -126,9 +191,21 @@ export class RollbackRuns extends CheckedChanges<Rollback> {
         : (await this.find(service, updater.value)).map((wayBack): Return => ({phase: 'rollBack', wayBack}))
     if (to.isErr()) return err(to.error)
     const {id, time} = to.value.wayBack
-    const back = await this.rollBackTo(run, service, updater.value, to.value, signal)
+    options.onPhase?.(`${service.name}: undo the update`)
+    const back = await this.rollBackTo(run, service, updater.value, to.value, options)
     return back
-      .map(() => ({service: service.name, run, wayBack: id, time: new Date(time).toISOString()}))
-      .mapErr((failed) => ({...failed, kind: signal.aborted ? 'interrupted' : 'rollback-failed'}))
+      .map((restored) => ({
+        service: service.name,
+        run,
+        wayBack: id,
+        time: new Date(time).toISOString(),
+        ...defined({restored}),
+      }))
+      .mapErr((failed) => ({...failed, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}))
   }
+}
+
+function notRestored(backup: string, failed: Failure): Failure {
+  const message = `the old version does not work, and restoring backup ${shortBackupId(backup)} failed: ${failed.message}`
+  return {...failed, message}
 }

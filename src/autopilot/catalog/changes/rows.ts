@@ -1,0 +1,86 @@
+import {counted} from '../../../domain/text/lines.js'
+import type {Component} from '../../settings/component.js'
+import type {DatabaseSummary} from '../../settings/database.js'
+import type {Finding, FindingDraft, Receipt} from '../records.js'
+import type {ComponentContext} from './components.js'
+import {holdOn, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchanged} from './wording.js'
+
+/** Sessions and queues empty smaller databases in normal use. */
+const MIN_ROWS = 100
+/** Applications purge old history, but rarely more than this share of all rows at once. */
+const LOST_SHARE = 0.75
+/** With fewer, emptying a few tables is normal use. */
+const MIN_FILLED_TABLES = 6
+
+/**
+ * Returns the paths of the servers whose rows are counted. Their files come and go, and are replaced by a dump whenever one can be
+ * made. A server that has never been dumped can be judged only by its files.
+ */
+export function pathsJudgedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
+  const lists = [components, ...earlier.map((receipt) => receipt.components)]
+  return components.flatMap(({name, paths = []}) =>
+    lists.some((list) => countsOf(name, list) !== undefined) ? paths : [],
+  )
+}
+
+/**
+ * Reports databases that have lost most of their rows, as after a server has created a new, empty data directory. The sizes of
+ * their files do not show that. A finding is resolved when half of the rows are back.
+ */
+export function inspectRows(context: ComponentContext, earlier: readonly Receipt[]): FindingDraft[] {
+  const {components, findings, isVolatile, service} = context
+  const open = findings.filter(
+    (finding) => finding.kind === 'rows-lost' && isOpen(finding) && !areRowsBack(finding, components, earlier),
+  )
+  const opened = components.flatMap(({database, name}): FindingDraft[] => {
+    const now = countsOf(name, components)
+    // A backup in between may have had no dump.
+    const reference = earlier.find((receipt) => countsOf(name, receipt.components) !== undefined)
+    if (now === undefined || reference === undefined || isVolatile(name)) return []
+    const before = countsOf(name, reference.components)!
+    const largest = Math.max(...(reference.components ?? []).map((component) => component.database?.rows ?? 0))
+    // Applications keep caches and logs in further SQLite files.
+    const isMinor = database?.engine === 'sqlite' && before.rows < largest
+    const loss = lossBetween(before, now)
+    if (isMinor || loss === undefined || open.some(({subject}) => pathOfSubject(subject) === name)) return []
+    return [
+      {
+        kind: 'rows-lost',
+        subject: subjectSince(name, reference),
+        severity: 'notice',
+        message: `${quoted(name)} has ${loss}`,
+        nextStep: `To get them back, run: ${restoreCommand(service, reference)}`,
+        holds: [holdOn(reference)],
+      },
+    ]
+  })
+  return [...open.map((finding) => unchanged(finding)), ...opened]
+}
+
+function lossBetween(before: Counts, now: Counts): string | undefined {
+  if (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE))
+    return `${counted(now.rows, 'row')}, down from ${before.rows}`
+  // A new installation can have almost as many rows as a used one: Immich imports 200,000 place names.
+  const [filledBefore, filled] = [before.filledTables ?? 0, now.filledTables ?? Infinity]
+  if (filledBefore >= MIN_FILLED_TABLES && filled * 2 < filledBefore)
+    return `rows in ${counted(filled, 'table')}, down from ${filledBefore}`
+  return undefined
+}
+
+function areRowsBack(
+  {holds = [], subject}: Finding,
+  components: readonly Component[],
+  earlier: readonly Receipt[],
+): boolean {
+  const name = pathOfSubject(subject)
+  const held = countsOf(name, earlier.find(({run}) => run === holds[0]?.run)?.components)
+  const now = countsOf(name, components)
+  return held !== undefined && now !== undefined && now.rows * 2 >= held.rows && lossBetween(held, now) === undefined
+}
+
+type Counts = DatabaseSummary & {readonly rows: number}
+
+function countsOf(name: string, components: readonly Component[] = []): Counts | undefined {
+  const database = components.find((component) => component.name === name)?.database
+  return database?.rows === undefined ? undefined : {...database, rows: database.rows}
+}

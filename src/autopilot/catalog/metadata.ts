@@ -1,0 +1,8 @@
+/**
+ * The folder in a backup with the files that the autopilot adds: database dumps and descriptions. It exists on no host, and a
+ * restore in place never writes it.
+ */
+export const METADATA_FOLDER = '/_homelab'
+
+/** Name of the folders that hold the files displaced by a restore in place. They are never backed up. */
+export const DISPLACED_FOLDER = '.homelab-displaced'

@@ -1,0 +1,31 @@
+import {okAsync, ResultAsync} from 'neverthrow'
+import type {Async} from '../../catalog/payload.js'
+import {findDatabases} from '../../databases/detect.js'
+import {planDatabases} from '../../databases/plan.js'
+import {Shell} from '../../databases/shell.js'
+import type {Programs} from '../../programs/program.js'
+import {kindOf} from '../../services/list.js'
+import type {DatabasePlan} from '../../settings/database.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+
+/**
+ * Returns how the databases of a service that is not configured yet would be captured. Those without a dump are paused, so that the
+ * first backup is consistent; `isPaused` says that the service needs that setting.
+ */
+export function proposeDatabases(
+  service: ServiceSettings,
+  programs: Programs,
+): Async<{readonly plans: readonly DatabasePlan[]; readonly isPaused: boolean}> {
+  const {layout} = kindOf(service)
+  const {exclude, host} = service
+  if (layout === undefined || layout.hasDiskImages === true) return okAsync({plans: [], isPaused: false})
+  return new ResultAsync(layout.paths(service, programs))
+    .andThen((paths) => findDatabases({paths, exclude, excludedPaths: [], host}, programs))
+    .andThen((databases) => planDatabases(databases, service, new Shell(programs, host, undefined)))
+    .map((plans) => ({
+      plans: plans.map((plan) =>
+        plan.needsConsistency ? {name: plan.name, engine: plan.engine, method: 'pause'} : plan,
+      ),
+      isPaused: plans.some(({needsConsistency}) => needsConsistency),
+    }))
+}

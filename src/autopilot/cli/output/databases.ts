@@ -1,0 +1,30 @@
+import {dictionary} from '../../../domain/dictionary.js'
+import {counted} from '../../../domain/text/lines.js'
+import type {DatabasePlan} from '../../settings/database.js'
+
+/** With more SQLite databases than this, only their number is shown. */
+const MAX_LISTED_FILES = 5
+
+const METHODS = dictionary<string>({
+  copy: 'copied in a consistent state',
+  dump: 'dumped',
+  files: 'not in use, so its files are copied',
+  pause: 'copied while it is paused',
+  stop: 'copied while it is stopped',
+})
+
+/** Returns a line for each database of a service that says how it is captured, or why it cannot be. */
+export function databaseLines(service: string, plans: readonly DatabasePlan[]): string[] {
+  const files = plans.filter(({engine}) => engine === 'sqlite')
+  const isSummarized = files.length > MAX_LISTED_FILES
+  const listed = plans.filter((plan) => !isSummarized || !files.includes(plan))
+  return [
+    ...listed.map((plan) => `${service}: ${plan.name}: ${methodText(plan)}`),
+    ...(isSummarized ? [`${service}: ${counted(files.length, 'SQLite database')}: ${METHODS['copy']}`] : []),
+  ]
+}
+
+function methodText({container, method, problem, remedy}: DatabasePlan): string {
+  if (problem !== undefined) return `not protected while it is in use, because ${problem}. ${remedy}`
+  return `${METHODS[method]}${container === undefined ? '' : ` in the container ${container}`}`
+}

@@ -1,0 +1,55 @@
+import {okAsync} from 'neverthrow'
+import type {Async} from '../catalog/payload.js'
+import type {Database} from './engine.js'
+import {JOURNALS} from './engines/sqlite.js'
+import type {Shell} from './shell.js'
+
+/** A database that has not changed for this long is unlikely to change during a backup. */
+const IDLE_SECONDS = 7 * 86_400
+
+/**
+ * Prints the time, and then two records for each file below the paths on stdin: that path, and the state of the file. Empty files do
+ * not count, because readers create some.
+ */
+const LIST = String.raw`printf '%s\0' "$(date +%s)"
+xargs -0 sh -c 'find -H "$@" -type f -size +0 -printf "%H\0%C@ %s %i %P\0" 2>/dev/null; true' sh`
+
+export interface Activity {
+  /** Changes whenever a file of the database does. Empty if it has no files. */
+  readonly fingerprint: string
+  readonly sizeBytes: number
+  readonly isIdle: boolean
+  readonly hasJournal: boolean
+}
+
+/** Returns the files and directories that hold a database. */
+export function filesOf({engine, path}: Database): string[] {
+  if (path === undefined) return []
+  return engine === 'sqlite' ? [path, ...JOURNALS.map((suffix) => path + suffix)] : [path]
+}
+
+/** Returns a function that tells the state in which the files of each database were when this was called. */
+export function readActivity(databases: readonly Database[], host: Shell): Async<(database: Database) => Activity> {
+  const input = databases.flatMap((database) => filesOf(database).map((file) => `${file}\0`)).join('')
+  return (input === '' ? okAsync('') : host.run(LIST, {input})).map((text) => {
+    const [now = '', ...records] = text.split('\0')
+    const states = new Map<string, string[]>()
+    for (let index = 0; index + 1 < records.length; index += 2) {
+      const [root = '', state = ''] = records.slice(index, index + 2)
+      if (!states.has(root)) states.set(root, [])
+      states.get(root)!.push(state)
+    }
+
+    return (database) => {
+      const [, ...journals] = filesOf(database)
+      const own = filesOf(database).flatMap((root) => states.get(root) ?? [])
+      const fields = own.map((state) => state.split(' ', 2).map(Number))
+      return {
+        fingerprint: own.toSorted().join('\0'),
+        sizeBytes: fields.reduce((sum, [, size = 0]) => sum + size, 0),
+        isIdle: fields.every(([changedAt = 0]) => Number(now) - changedAt > IDLE_SECONDS),
+        hasJournal: journals.some((journal) => states.has(journal)),
+      }
+    }
+  })
+}

@@ -1,0 +1,40 @@
+import {createHash} from 'node:crypto'
+import {posix} from 'node:path'
+import {err, ok, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {METADATA_FOLDER} from '../catalog/metadata.js'
+import type {Async} from '../catalog/payload.js'
+import type {Session} from './connect.js'
+import type {Database} from './engine.js'
+import {DUMPS} from './manifest.js'
+import type {Outcome, Stage} from './outcome.js'
+
+/** Returns the folder in the backup for the dump of a database. It is the same in every backup. */
+export function dumpFolder({engine, name}: Database): string {
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, 8)
+  const label = posix.basename(name.replace(/\/_data(?:\/.*)?$/, '')).replaceAll(/[^\w.-]/g, '_')
+  return `${METADATA_FOLDER}/${DUMPS}/${engine}-${label.slice(0, 40)}-${hash}`
+}
+
+/** Writes the dump of a server to the stage. If that fails, nothing of it stays there. */
+export function captureDump(database: Database, session: Session, {folder, host}: Stage): Async<Outcome> {
+  const {declared, engine, name, path} = database
+  const {connection, container, user} = session
+  const target = folder + dumpFolder(database)
+  return safeTry(async function* () {
+    yield* host.run('umask 077 && mkdir -p -- "$1"', {args: [target]})
+    const dumped = await connection.dump(target)
+    if (dumped.isErr()) {
+      await host.run('rm -rf -- "$1"', {args: [target]})
+      return err(dumped.error)
+    }
+
+    const {settings, skipped = [], tables} = dumped.value
+    const contents = {settings, tables}
+    const dump = {engine, name, folder: posix.basename(target), contents, ...defined({container, path, user})}
+    const outcome: Outcome = {database, method: 'dump', dump, tables}
+    if (skipped.length === 0 || declared?.database !== undefined) return ok(outcome)
+    const problem = `the login may not read ${skipped.join(', ')}`
+    return ok({...outcome, problem: {problem, remedy: 'Add a login that may under databases in the config file'}})
+  })
+}

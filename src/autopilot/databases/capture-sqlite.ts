@@ -1,0 +1,110 @@
+import {ok, safeTry} from 'neverthrow'
+import {failure} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import {containerShell, withScratchContainer, writableMounts, writersOf} from './containers.js'
+import type {Database} from './engine.js'
+import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
+import type {Outcome, Stage} from './outcome.js'
+import type {Shell} from './shell.js'
+
+const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
+/** Prints the suffixes of the journals beside the copy in `$1`. */
+const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$suffix" ] || echo "$suffix"; done`
+
+/**
+ * Moves a copy and its journals to their place on the stage, with the owner and mode of the original, and prints their suffixes. The
+ * program of a container may have made them, so only regular files are accepted.
+ * $1: folder with the copy, $2: the original, $3: its place on the stage
+ */
+const PLACE = `mkdir -p -- "\${3%/*}" || exit
+for suffix in '' ${JOURNALS.join(' ')}; do
+  file=$1/copy$suffix
+  [ -z "$suffix" ] || [ -s "$file" ] || continue
+  [ -f "$file" ] && [ ! -L "$file" ] || { echo "$2$suffix is not a regular file" >&2; exit 1; }
+  cp --attributes-only --preserve=mode,ownership -- "$2" "$file" && mv -- "$file" "$3$suffix" || exit
+  echo "suffix$suffix"
+done`
+
+/** Succeeds if the database `$1` has no WAL file on the host, but one with data as `$2` inside a container. */
+const HAS_HIDDEN_WAL = `[ ! -s "$1-wal" ] && [ "$(docker cp "$2-wal" - | tar -xOf - | head -c 1 | wc -c)" = 1 ]`
+
+/** Gives a problem to each database that a container has mounted as a single file, so that its WAL file is not on the host. */
+export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Async<Outcome[]> {
+  const isSqlite = ({database, problem}: Outcome): boolean => database.engine === 'sqlite' && problem === undefined
+  return safeTry(async function* () {
+    const mounts = outcomes.some((outcome) => isSqlite(outcome)) ? yield* writableMounts(host) : []
+    const reported = [...outcomes]
+    for (const {container, Destination, Source} of mounts) {
+      const index = outcomes.findIndex((outcome) => isSqlite(outcome) && outcome.database.path === Source)
+      if (index === -1) continue
+      if ((await host.run(HAS_HIDDEN_WAL, {args: [Source, `${container.id}:${Destination}`]})).isErr()) continue
+      const problem = `its newest changes are in ${Destination}-wal, which exists only inside the container`
+      const remedy = 'Stop the container, and mount the folder of the database instead of the file'
+      reported[index] = {...outcomes[index]!, problem: {problem, remedy}}
+    }
+
+    return ok(reported)
+  })
+}
+
+/** Replaces a database that may be in use with a checked copy. Fails if no consistent copy could be made. */
+export function captureSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
+  const {folder, host} = stage
+  const work = `${folder}/.sqlite`
+  return safeTry(async function* () {
+    yield* host.run(EMPTY_FOLDER, {args: [work]})
+    const checked = await withSqliteTool(path, work, host, (shell, file) => copyAndCheck(file, work, shell))
+    const placed = await checked.asyncAndThen(() => host.run(PLACE, {args: [work, path, folder + path]}))
+    // A copy that has failed for lack of space must not take it from the next one.
+    await host.run('rm -rf -- "$1"', {args: [work]})
+    const suffixes = (yield* placed).match(/(?<=^suffix).*$/gm) ?? []
+    const staged = suffixes.map((suffix) => path + suffix)
+    return ok({...outcomeOf(database, yield* checked, stage), method: 'copy' as const, staged})
+  }).mapErr((failed) =>
+    failed.message.endsWith('sqlite3 is not installed')
+      ? failure('not-supported', 'sqlite3 is not installed', {hint: 'Install it on that host: apt install sqlite3'})
+      : failed,
+  )
+}
+
+/** Checks a database that nothing has written to for days, where it is. */
+export function checkIdleSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
+  return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
+    outcomeOf(database, check, stage),
+  )
+}
+
+function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteCheck | undefined> {
+  return safeTry(async function* () {
+    yield* copySqlite(file, work, shell)
+    const journals = yield* shell.run(LIST_JOURNALS, {args: [work]})
+    // Applying a rollback journal would delete any file that it names as its super-journal.
+    if (journals.includes('-journal')) return ok(undefined)
+    return checkSqlite(`${work}/copy`, {isQuick: true, mergesWal: journals !== ''}, shell)
+  })
+}
+
+/** Uses the programs of the host if it has any. Otherwise, the image of the application may have sqlite3. */
+function withSqliteTool<T>(
+  path: string,
+  work: string,
+  host: Shell,
+  use: (shell: Shell, file: string) => Async<T>,
+): Async<T> {
+  return safeTry(async function* () {
+    const [writer] = (await hasSqliteTool(host)) ? [] : yield* writersOf(path, host)
+    if (writer === undefined) return use(host, path)
+    const mounts = new Map([writer.source, work].map((mounted) => [mounted, mounted]))
+    const inContainer = withScratchContainer({key: work, image: writer.image, mounts}, host, (id) =>
+      use(containerShell(host, id, '0:0', path), path),
+    )
+    // The image may not even have a shell.
+    return inContainer.orElse(() => host.run(EMPTY_FOLDER, {args: [work]}).andThen(() => use(host, path)))
+  })
+}
+
+function outcomeOf(database: Database, check: SqliteCheck | undefined, {service}: Stage): Outcome {
+  if (check?.damage === undefined) return {database, method: 'files', ...(check && {tables: check.tables})}
+  const remedy = `Repair it, or restore it from an earlier backup of ${service.name}`
+  return {database, method: 'files', problem: {problem: `the SQLite database is damaged: ${check.damage}`, remedy}}
+}

@@ -1,0 +1,179 @@
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../catalog/metadata.js'
+import type {Async} from '../catalog/payload.js'
+import {inPhase} from '../programs/progress.js'
+import type {Component} from '../settings/component.js'
+import {filesOf, readActivity, type Activity} from './activity.js'
+import {captureDump} from './capture-server.js'
+import {captureSqlite, checkIdleSqlite, reportHiddenWals} from './capture-sqlite.js'
+import {withSession} from './connect.js'
+import {writersOf, type Writer} from './containers.js'
+import type {Database} from './engine.js'
+import {interruptionOf, whileInterrupted} from './interruption.js'
+import {engineOf} from './list.js'
+import {remedyFor, type Outcome, type Stage} from './outcome.js'
+
+/** Reads files into the page cache while their database still runs, which shortens the interruption. */
+const READ_AHEAD = 'find -H "$@" -type f -exec cat -- {} + >/dev/null 2>&1; true'
+/** Copies files and directories to the stage, and prints those that exist. $1: folder of the stage */
+const COPY = `stage=$1; shift
+for path; do
+  [ -e "$path" ] || continue
+  mkdir -p -- "$stage\${path%/*}" && cp -a --reflink=auto -T -- "$path" "$stage$path" || exit
+  [ -L "$path" ] || [ ! -d "$path" ] || rm -rf -- "$stage$path/${DISPLACED_FOLDER}"
+  printf '%s\\0' "$path"
+done`
+
+export interface CaptureOptions {
+  /** The components of the previous backup. Absent before the first one. */
+  readonly previous: readonly Component[] | undefined
+  /** Called if a container or unit may still be paused or stopped. */
+  readonly onNotResumed: (failed: Failure) => void
+}
+
+/**
+ * Captures each database with the best method that works: its own tools, then an interruption if the service allows one. The rest
+ * have the method `files`, and `watchFiles` tells whether that was safe. A database that cannot be captured does not fail the backup.
+ */
+export function captureDatabases(
+  databases: readonly Database[],
+  stage: Stage,
+  options: CaptureOptions,
+): Async<Outcome[]> {
+  return safeTry(async function* () {
+    const activityOf = yield* readActivity(databases, stage.host)
+    const outcomes: Outcome[] = []
+    for (const database of databases) {
+      const captured = await withOwnTools(database, activityOf(database), stage, options)
+      if (captured.isErr() && captured.error.kind === 'unreachable') return err(captured.error)
+      outcomes.push(captured.isOk() ? captured.value : withoutTools(database, captured.error))
+    }
+
+    const inUse = outcomes.filter((outcome) => needsInterruption(outcome, activityOf(outcome.database)))
+    const copied = stage.service.consistency === undefined ? [] : yield* duringInterruption(inUse, stage, options)
+    const best = outcomes.map((outcome) => copied.find(({database}) => database === outcome.database) ?? outcome)
+    return reportHiddenWals(best, stage.host)
+  })
+}
+
+/**
+ * Records the state of the databases that are read like other files. Returns the step to run after they were read, which gives a
+ * problem to each one that has changed.
+ */
+export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage): Async<() => Async<Outcome[]>> {
+  const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
+  const databases = watched.map(({database}) => database)
+  return readActivity(databases, host).map(
+    (before) => () =>
+      safeTry(async function* () {
+        const after = yield* readActivity(databases, host)
+        const judged: Outcome[] = []
+        for (const outcome of outcomes) {
+          const {database, obstacle} = outcome
+          const {fingerprint} = after(database)
+          const isDeletedFile = database.engine === 'sqlite' && fingerprint === ''
+          if (!watched.includes(outcome) || fingerprint === before(database).fingerprint || isDeletedFile) {
+            judged.push(outcome)
+            continue
+          }
+
+          const problem = `it changed while its files were copied${obstacle === undefined ? '' : `, and ${obstacle.message}`}`
+          const wasIdle = database.engine === 'sqlite' && obstacle === undefined
+          const writers = yield* writersOf(database.path!, host)
+          const remedy = wasIdle ? 'The next backup makes a consistent copy' : remedyFor(service, writers, obstacle)
+          judged.push({...outcome, problem: {problem, remedy}})
+        }
+
+        return ok(judged)
+      }),
+  )
+}
+
+function withOwnTools(
+  database: Database,
+  activity: Activity,
+  stage: Stage,
+  {previous}: CaptureOptions,
+): Async<Outcome> {
+  const {engine, path} = database
+  const plain: Outcome = {database, method: 'files'}
+  if (engine === 'sqlite' && path !== undefined) {
+    if (!activity.isIdle) return captureSqlite(database, path, stage)
+    // The backups of the days after its last change have checked it.
+    const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
+    return isChecked || activity.hasJournal ? okAsync(plain) : checkIdleSqlite(database, path, stage)
+  }
+
+  const dumper = engineOf(engine)?.dumper
+  if (dumper === undefined) return okAsync(plain)
+  const {host} = stage
+  return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
+    withSession(database, dumper, {host, writers}, (session) =>
+      // A server that answers but cannot be dumped may be damaged, whatever its files do.
+      inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
+        ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
+      ),
+    ),
+  )
+}
+
+/** A server that cannot be reached may be stopped, and its files are then safe to read. */
+function withoutTools(database: Database, obstacle: Failure): Outcome {
+  return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
+}
+
+function dumpProblem({hint, message}: Failure): NonNullable<Outcome['problem']> {
+  return {problem: `the dump failed: ${message}`, remedy: hint ?? 'Check the server, and the free space in /var/tmp'}
+}
+
+function needsInterruption({database: {engine, path}, method, obstacle}: Outcome, {isIdle}: Activity): boolean {
+  if (method !== 'files' || path === undefined) return false
+  if (engine === 'sqlite') return obstacle !== undefined
+  // An unknown engine may write through a memory map, which leaves the times of its files unchanged.
+  return engine === 'other' || !isIdle
+}
+
+/** Copies the files of all these databases to the stage in one interruption. Returns the outcomes that this changes. */
+function duringInterruption(
+  outcomes: readonly Outcome[],
+  stage: Stage,
+  {onNotResumed}: CaptureOptions,
+): Async<Outcome[]> {
+  const {folder, host, service} = stage
+  return safeTry(async function* () {
+    const reachable: Outcome[] = []
+    const writers: Writer[] = []
+    for (const outcome of outcomes) {
+      const own = yield* writersOf(outcome.database.path!, host)
+      if (interruptionOf(service, own) !== undefined) reachable.push(outcome)
+      writers.push(...own)
+    }
+
+    const interruption = interruptionOf(service, writers)
+    if (interruption === undefined || reachable.length === 0) return ok([])
+    const files = reachable.flatMap(({database}) => filesOf(database))
+    yield* host.run(READ_AHEAD, {args: files})
+    const copied = await whileInterrupted(interruption, host, onNotResumed, () =>
+      host.run(COPY, {args: [folder, ...files]}),
+    )
+    if (copied.isErr()) {
+      await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
+      const problem = {
+        problem: `cannot copy it during a ${interruption.consistency}: ${copied.error.message}`,
+        remedy: 'Check the free space in /var/tmp',
+      }
+      return ok(reachable.map((outcome) => ({...outcome, problem})))
+    }
+
+    const existing = copied.value.split('\0')
+    return ok(
+      reachable.map(({database, problem}) => ({
+        database,
+        method: interruption.consistency,
+        staged: filesOf(database).filter((file) => existing.includes(file)),
+        ...(problem && {problem}),
+      })),
+    )
+  })
+}

@@ -1,0 +1,59 @@
+import type {Component} from '../settings/component.js'
+import {filesOf} from './activity.js'
+import {dumpFolder} from './capture-server.js'
+import {engineOf, titleOf} from './list.js'
+import {totalsOf, type Manifest} from './manifest.js'
+import type {Outcome} from './outcome.js'
+
+/** A browser profile alone has hundreds of SQLite databases, and a receipt has to stay small. */
+const MAX_SQLITE_COMPONENTS = 20
+
+/**
+ * Returns the components of the databases in a backup. A server is named by engine and path, so that it is missed if its directory
+ * is still there but holds no database any more.
+ * @param isRequired true for an SQLite database that the user has named. Others may be deleted like any file.
+ */
+export function databaseComponents(
+  outcomes: readonly Outcome[],
+  previous: readonly Component[],
+  isRequired: (path: string) => boolean,
+): Component[] {
+  const live = outcomes.filter((outcome) => !isColdCopy(outcome, previous))
+  const components = live.map(({database, method, problem, tables}): Component => {
+    const {declared, engine, name, path} = database
+    const common = {database: {engine, method, ...(tables && totalsOf(tables))}, ...problem}
+    if (engine === 'sqlite')
+      return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
+    return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}
+  })
+  const rank = ({database, mayBeEmpty, problem}: Component): number =>
+    problem !== undefined ? 2 ** 52 : mayBeEmpty === undefined ? 2 ** 51 : (database?.rows ?? 0)
+  const files = components.filter(({database}) => database?.engine === 'sqlite')
+  const dropped = new Set(files.toSorted((a, b) => rank(b) - rank(a)).slice(MAX_SQLITE_COMPONENTS))
+  return components.filter((component) => !dropped.has(component))
+}
+
+/** A data directory whose server has never been seen running is an old copy or a base backup, which may be deleted like any folder. */
+function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
+  const hasDumps = engineOf(database.engine)?.dumper !== undefined
+  const isKnown = database.declared !== undefined || previous.some(({name}) => name === titleOf(database))
+  return hasDumps && method === 'files' && problem === undefined && !isKnown
+}
+
+/** Returns what a restore has to know about the databases, or undefined if there is nothing. */
+export function manifestOf(outcomes: readonly Outcome[]): Manifest | undefined {
+  const dumps = outcomes.flatMap(({dump}) => dump ?? [])
+  const sqlite = outcomes.flatMap(({database, method, tables}) =>
+    method === 'copy' && tables !== undefined ? {path: database.name, tables} : [],
+  )
+  return dumps.length + sqlite.length === 0 ? undefined : {dumps, sqlite}
+}
+
+/** Returns the originals that are left out of the backup, because a dump or a copy stands in for them. */
+export function replacedFiles(outcomes: readonly Outcome[]): string[] {
+  return outcomes.flatMap(({database, method, staged = []}) => {
+    if (method === 'files') return []
+    const index = database.engine === 'sqlite' ? [`${database.name}-shm`] : []
+    return [...filesOf(database), ...index].filter((file) => !staged.includes(file))
+  })
+}

@@ -1,0 +1,112 @@
+import {posix} from 'node:path'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {DISPLACED_FOLDER} from '../catalog/metadata.js'
+import type {Async, FileTree} from '../catalog/payload.js'
+import {isWithin, query, tagged} from '../programs/paths.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+import {exactly, isListed, listingProgram} from '../programs/tar.js'
+import type {DeclaredDatabase} from '../settings/database.js'
+import type {Database} from './engine.js'
+import {ENGINES} from './list.js'
+
+/** How many paths one command names. */
+const MAX_NAMES = 500
+
+const engineCases = ENGINES.map(
+  ({isDataDirectory, name}) => `if ${isDataDirectory}; then printf '${name} %s\\0' "$1"; fi`,
+)
+const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
+
+/**
+ * Walks the files once, and prints the engine and the path of each database. Only files that could be SQLite databases are opened:
+ * their size is a multiple of the smallest page size, or they are named like one and may have been cut off. Line breaks in names are
+ * swapped for \001, so that the line-based tools can be used.
+ * $0: name of files that count as SQLite databases whatever they contain, other arguments: start of a find command
+ */
+const DETECT = String.raw`export LC_ALL=C
+[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
+  { echo 'GNU find, awk, sed or tr is missing' >&2; exit 1; }
+classify() {
+${engineCases.join('\n')}
+}
+found=$(find "$@" '(' ${markerTests.join(' -o ')} ')' -printf 'marker %h\0' -o -type f -name "$0" -printf 'named %p\0' \
+  -o -type f -size +0 -printf '%s %p\0' 2>/dev/null | tr '\0\n' '\n\001' |
+  awk '$1 !~ /^[0-9]/ || $1 % 512 == 0 || /\.(db|sqlite3?)$/')
+select_paths() { printf '%s\n' "$found" | sed -n "s/^$1 //p" | sort -u; }
+select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" | tr '\001' '\n')"; done
+{ select_paths named
+  select_paths '[0-9][0-9]*' | tr '\n\001' '\0\n' | xargs -0r head -v -c 15 -- 2>/dev/null |
+    tr -d '\0' | awk '
+      $0 == "SQLite format 3" && title ~ / <==$/ { print substr(title, 5, length(title) - 8) }
+      { title = index($0, "==> /") == 1 ? $0 : title "\001" $0 }'
+} | sed 's/^/sqlite /' | tr '\n\001' '\0\n'`
+
+/** Prints the paths that exist and are not empty. */
+const EXISTING = `for path; do [ -L "$path" ] || [ ! -s "$path" ] || printf '%s\\0' "$path"; done`
+
+export interface Search extends FileTree {
+  readonly host?: RemoteHost | undefined
+  readonly declared?: readonly DeclaredDatabase[] | undefined
+  /** Name of files that are SQLite databases even without the header, which encrypted ones lack. No pattern excludes them. */
+  readonly sqliteName?: string | undefined
+  /** The SQLite databases of the previous backup. One that has lost its header is damaged, and must not become an ordinary file. */
+  readonly knownFiles?: readonly string[]
+}
+
+/** Returns the declared databases, and those that are recognized by their contents among the files. Fails with `unreachable`, or with `task-failed` if the host lacks a program. */
+export function findDatabases(search: Search, programs: Programs): Async<Database[]> {
+  const {declared = [], exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
+  const isSelected = (path: string): boolean =>
+    paths.some((root) => isWithin(path, root)) && !excludedPaths.some((excluded) => isWithin(path, excluded))
+  return safeTry(async function* () {
+    // Wildcards match differently in find, so only plain paths are skipped here. tar applies the patterns afterwards.
+    const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', exactly(path)])]
+    const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]
+    const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
+    const unseen = knownFiles.filter((file) => !records.includes(`sqlite ${file}`))
+    const known = unseen.length === 0 ? [] : yield* query(EXISTING, ['sh', ...unseen], host, programs)
+
+    const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))
+    const files = [...new Set([...tagged(records, 'sqlite'), ...known])]
+      .filter((file) => !directories.some(({path}) => isWithin(file, path)))
+      .map((path) => ({engine: 'sqlite' as const, path}))
+    // A name that is not valid UTF-8 cannot be passed to a program.
+    const candidates = [...directories, ...files].filter(({path}) => isSelected(path) && !path.includes('\uFFFD'))
+    const candidatePaths = candidates.map(({path}) => path)
+    const included = yield* withoutExcluded(candidatePaths, search, programs)
+    const detected = candidates
+      .filter(({path}) => included.has(path) || posix.basename(path) === sqliteName)
+      .filter(({path}) => !declared.some((entry) => entry.path === path))
+      .map(({engine, path}): Database => ({engine, name: path, path, host}))
+    const listed = declared.map((entry): Database => ({
+      engine: entry.engine,
+      name: entry.path ?? addressOf(entry),
+      ...defined({path: entry.path}),
+      host,
+      declared: entry,
+    }))
+    return ok([...detected, ...listed].sort((a, b) => (a.name < b.name ? -1 : 1)))
+  })
+}
+
+function addressOf({database, engine, port, server}: DeclaredDatabase): string {
+  return `${engine}://${server}${port === undefined ? '' : `:${port}`}${database === undefined ? '' : `/${database}`}`
+}
+
+function withoutExcluded(candidates: readonly string[], search: Search, programs: Programs): Async<Set<string>> {
+  if (search.exclude.length === 0) return okAsync(new Set(candidates))
+  return safeTry(async function* () {
+    const included = new Set<string>()
+    for (let start = 0; start < candidates.length; start += MAX_NAMES) {
+      const names = candidates.slice(start, start + MAX_NAMES)
+      // Exit code 2 means that a file has vanished, which is no reason to stop the backup.
+      const listed = yield* new ResultAsync(programs.run(listingProgram(search, names), {accepted: [0, 1, 2]}))
+      for (const name of names) if (isListed(name, listed)) included.add(name)
+    }
+
+    return ok(included)
+  })
+}

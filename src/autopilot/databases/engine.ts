@@ -1,0 +1,66 @@
+import type {Async} from '../catalog/payload.js'
+import type {RemoteHost} from '../programs/program.js'
+import type {DeclaredDatabase, EngineName} from '../settings/database.js'
+import type {Shell} from './shell.js'
+
+/** A database that was detected or declared. */
+export interface Database {
+  readonly engine: EngineName
+  /** Identifies the database within its service: its path, or `postgresql://db.lan:5432/app`. */
+  readonly name: string
+  /** The data directory or file on the host. Absent for a server that is reached through the network. */
+  readonly path?: string
+  readonly host?: RemoteHost | undefined
+  readonly declared?: DeclaredDatabase
+}
+
+/** The number of rows by table. Names are qualified as the engine needs it: `immich.public.assets`. */
+export type RowCounts = Readonly<Record<string, number>>
+
+/** Describes a dump. It is stored in the backup, so it is untrusted when it is read again. */
+export interface DumpContents {
+  readonly tables: RowCounts
+  /** What the engine needs to recreate the server, such as its version and locale. */
+  readonly settings: Readonly<Record<string, string>>
+  /** Databases of the server that are not in the dump, because the login may not read them. */
+  readonly skipped?: readonly string[]
+}
+
+/** The tools of an engine that runs as a server. Every step runs through a `Shell`, in a container or on the host. */
+export interface Dumper {
+  /**
+   * Logs in to the running server with the declared login, or with the credentials that the shell already has. Fails if a tool is
+   * missing, the login is refused, or the server does not use `shell.dataPath`. The hint says how to fix that.
+   */
+  connect(database: Database, shell: Shell): Async<Connection>
+  /**
+   * Creates a data directory from a dump, with a private server that has no network. Then runs the engine's integrity check, counts
+   * the rows, and shuts the server down. Fails with `check-failed` if the dump is at fault, and with `not-supported` if a tool is
+   * missing.
+   * @param folder the folder on the shell's host that `Connection.dump` wrote
+   * @param shell its `dataPath` is an empty directory that belongs to the shell's user
+   */
+  load(folder: string, contents: DumpContents, shell: Shell): Async<RowCounts>
+}
+
+export interface Connection {
+  /**
+   * Writes a consistent dump and the server's configuration files, and reads the dump to its end. The dump is uncompressed and
+   * has no timestamps, so that unchanged data is stored only once.
+   * @param folder an empty, private folder on the shell's host
+   */
+  dump(folder: string): Async<DumpContents>
+}
+
+/** An engine that keeps its data in a directory. Each one is a file that is named in `list.ts`. */
+export interface Engine {
+  readonly name: EngineName
+  /** `PostgreSQL` */
+  readonly title: string
+  /** Names of files of which every data directory has one at its top level. */
+  readonly markers: readonly string[]
+  /** Shell condition that confirms that the directory `$1`, which contains a marker, is a data directory. */
+  readonly isDataDirectory: string
+  /** Absent if the engine can be captured only by interrupting it. */
+  readonly dumper?: Dumper
+}

@@ -1,0 +1,143 @@
+import {pathToFileURL} from 'node:url'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RowCounts} from '../engine.js'
+import type {Shell} from '../shell.js'
+
+/** The files beside a database that are part of it. `-shm` is only an index, which SQLite rebuilds. */
+export const JOURNALS = ['-wal', '-journal'] as const
+
+/** Runs the statements on stdin, or with a second argument copies the database there. For hosts without the sqlite3 program. */
+const PYTHON = `import sqlite3, sys
+try:
+    database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
+    if sys.argv[2:]:
+        database.execute("begin")
+        database.execute("select count(*) from sqlite_master")
+        database.backup(sqlite3.connect(sys.argv[2]))
+    else:
+        for statement in sys.stdin:
+            for row in database.execute(statement): print(*row)
+except sqlite3.Error as error:
+    sys.exit(str(error))`
+
+/** Defines `sql URI`, which runs the statements on stdin, and `snapshot URI`, which copies a database to `./copy`. */
+const TOOLS = `if command -v sqlite3 >/dev/null; then
+  sql() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }
+  snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | sql "$1" >/dev/null; }
+elif python3 -I -c 'import sqlite3' 2>/dev/null; then
+  sql() { python3 -I -c '${PYTHON}' "$1"; }
+  snapshot() { python3 -I -c '${PYTHON}' "$1" copy; }
+else
+  no_tool=true
+fi`
+
+/**
+ * Copies a database to `copy` in an empty folder, in the first of three ways that works:
+ * 1. If it has no journal: byte for byte. Equal contents before and after a moment without a writer prove that the copy is consistent.
+ * 2. In one read transaction. Without `begin`, the copy would start again after every commit.
+ * 3. Byte for byte with its journals, which gives the state after a power failure. This needs neither a tool nor a lock.
+ * A closed database in WAL mode is never opened, because a reader would leave a `-wal` and a `-shm` file beside it.
+ * $1: database, $2: its read-only URI, $3: folder
+ */
+const COPY = `${TOOLS}
+database=$1 uri=$2
+cd "$3" || exit
+copy_files() {
+  rm -f copy copy-*
+  cp -Pp -- "$database" copy && [ ! -L copy ] || return
+  for journal in ${JOURNALS.join(' ')}; do
+    [ ! -s "$database$journal" ] || cp -Pp -- "$database$journal" "copy$journal" 2>/dev/null
+  done
+}
+is_unchanged() {
+  for journal in ${JOURNALS.join(' ')}; do
+    if [ -e "copy$journal" ]; then cmp -s -- "$database$journal" "copy$journal"; else [ ! -s "$database$journal" ]; fi || return
+  done
+  cmp -s -- "$database" copy
+}
+has_no_writer() {
+  [ -n "$no_tool" ] || [ "$(od -An -tu1 -j18 -N1 copy)" -eq 2 ] || echo 'pragma schema_version;' | sql "$uri" >/dev/null 2>&1
+}
+if [ ! -s "$database-wal" ] && [ ! -s "$database-journal" ]; then
+  copy_files || exit
+  has_no_writer && is_unchanged && exit
+fi
+rm -f copy copy-*
+[ -z "$no_tool" ] && snapshot "$uri" && exit
+for attempt in 1 2 3; do
+  copy_files || exit
+  is_unchanged && exit
+done
+[ -z "$no_tool" ] || echo 'sqlite3 is not installed' >&2
+exit 1`
+
+/**
+ * Prints the result of an integrity check, and then the hex name and the row count of each table. Table names reach the second
+ * statement only as quoted identifiers on one line.
+ * $1: URI, $2: pragma
+ */
+const CHECK = `${TOOLS}
+[ -z "$no_tool" ] || { echo 'sqlite3 is not installed'; exit; }
+echo "pragma $2(5);" | sql "$1" 2>&1
+echo --
+sql "$1" 2>/dev/null <<'SQL' | sql "$1" 2>/dev/null
+select printf('select %Q, count(*) from "%w";', hex(name), name) from sqlite_master where type = 'table' and rootpage > 0 and instr(name, char(10)) + instr(name, char(13)) = 0;
+SQL
+true`
+
+/** Errors that say nothing about the file: the tool is older than the application, or lacks one of its extensions. */
+const UNCHECKABLE =
+  /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
+/** The application has stored data that breaks its own rules. The file is intact. */
+const CONSTRAINT = /^(?:NULL value in|CHECK constraint failed|(?:NUMERIC|TEXT) value in|non-\w+ value in)/
+
+export interface SqliteCheck {
+  /** What is wrong with the file. */
+  readonly damage?: string
+  /** Why the file could not be checked. */
+  readonly unchecked?: string
+  readonly tables: RowCounts
+}
+
+/** True if a shell has a program that can open SQLite databases. */
+export async function hasSqliteTool(shell: Shell): Promise<boolean> {
+  return (await shell.run(`${TOOLS}\n[ -z "$no_tool" ]`)).isOk()
+}
+
+/**
+ * Writes a consistent copy of a database that may be in use to `copy` in an empty folder. Its `JOURNALS` may be beside it. Fails if the
+ * folder is full, or if the database keeps changing and cannot be locked.
+ */
+export function copySqlite(file: string, folder: string, shell: Shell): Async<unknown> {
+  return shell.run(COPY, {args: [file, `${uriOf(file)}?mode=ro`, folder]})
+}
+
+/**
+ * Checks a database that nothing else is using, and counts its rows. Fails only if the shell does.
+ * @param options.isQuick skips comparing the indexes with their tables, which takes many times as long
+ * @param options.mergesWal applies and removes a `-wal` file. Otherwise, journals are ignored and nothing is written.
+ */
+export function checkSqlite(
+  file: string,
+  {isQuick, mergesWal}: {readonly isQuick: boolean; readonly mergesWal: boolean},
+  shell: Shell,
+): Async<SqliteCheck> {
+  const args = [`${uriOf(file)}?${mergesWal ? 'mode=rw' : 'immutable=1'}`, isQuick ? 'quick_check' : 'integrity_check']
+  return shell.run(CHECK, {args}).map((text) => {
+    const [report = '', counts = ''] = text.split(/^--$/m)
+    const rows = [...counts.matchAll(/^([\dA-F]+) (\d+)$/gm)]
+    const tables = Object.fromEntries(
+      rows.map(([, name = '', count]) => [Buffer.from(name, 'hex').toString(), Number(count)]),
+    )
+    const [complaint] = trimmedLines(report)
+      .filter((line) => line !== 'ok' && !line.startsWith('*** in database') && !CONSTRAINT.test(line))
+      .map((line) => line.replace(/^(?:\w+ )?error(?: near line \d+)?: (?:in prepare, |stepping, )?/i, ''))
+    if (complaint === undefined) return {tables}
+    return UNCHECKABLE.test(complaint) ? {tables, unchecked: complaint} : {tables: {}, damage: complaint}
+  })
+}
+
+function uriOf(file: string): string {
+  return pathToFileURL(file).href
+}

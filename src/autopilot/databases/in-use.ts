@@ -1,0 +1,44 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import type {Programs} from '../programs/program.js'
+import {findDatabases, type Search} from './detect.js'
+import type {Database} from './engine.js'
+import {titleOf} from './list.js'
+import {Shell} from './shell.js'
+
+/**
+ * Prints the inode of every file that another process than the autopilot has open. A process in a container sees other paths, but
+ * the same inodes. A dead network mount would block the search for ever.
+ */
+const OPEN_FILES = String.raw`{
+  timeout 20 find -L /proc/[0-9]*/fd -maxdepth 1 -printf '%D:%i %p\n'
+  timeout 20 find -L /proc/[0-9]*/cwd -maxdepth 0 -printf '%D:%i %p\n'
+} 2>/dev/null | grep -v " /proc/$PPID/"; true`
+/** Prints the inodes of each path on stdin and of the files directly in it. */
+const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
+
+/** Fails with `refused` if a process has a database among the files open. It would go on using the replaced files. */
+export function checkNotInUse(search: Search, programs: Programs): Async<void> {
+  const host = new Shell(programs, search.host, undefined)
+  return findDatabases(search, programs).andThen((databases) => checkClosed(databases, host))
+}
+
+/** Fails with `refused` if a process has one of these databases open. */
+export function checkClosed(databases: readonly Database[], host: Shell): Async<void> {
+  return safeTry(async function* () {
+    if (databases.length === 0) return ok()
+    const open = [...(yield* host.run(OPEN_FILES)).matchAll(/^(\S+) \/proc\/(\d+)\//gm)]
+    const users = new Map(open.map(([, inode, pid]) => [inode, pid]))
+    const inodes = (yield* host.run(INODES, {input: databases.map(({name}) => `${name}\0`).join('')})).split('next\n')
+    for (const [index, database] of databases.entries()) {
+      const [pid] = (inodes[index] ?? '').split('\n').flatMap((inode) => users.get(inode) ?? [])
+      if (pid === undefined) continue
+      return fail('refused', `${titleOf(database)} is in use by process ${pid}`, {
+        hint: 'Stop the application, and run the same command again',
+      })
+    }
+
+    return ok()
+  })
+}

@@ -1,0 +1,100 @@
+import {err, ResultAsync, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import {failureOfProgram, type Running} from '../programs/program.js'
+import type {Consistency} from '../settings/database.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import type {Writer} from './containers.js'
+import type {Shell} from './shell.js'
+
+/** How long a container may take to shut down cleanly, in seconds. Docker's default of 10 is too short for databases. */
+const STOP_SECONDS = 120
+
+const COMMANDS = {
+  pause: {
+    containers: ['docker pause "$@"', 'docker unpause "$@"'],
+    unit: ['systemctl kill --signal=STOP -- "$@"', 'systemctl kill --signal=CONT -- "$@"'],
+  },
+  stop: {
+    containers: [`docker stop -t ${STOP_SECONDS} "$@"`, 'docker start "$@"'],
+    unit: ['systemctl stop -- "$@"', 'systemctl start -- "$@"'],
+  },
+} as const
+
+/** The programs that use some files. */
+export interface Interruption {
+  readonly consistency: Consistency
+  readonly kind: 'containers' | 'unit'
+  /** Container IDs, or the name of a systemd unit. */
+  readonly targets: readonly string[]
+}
+
+/** Returns how the writers of some files are interrupted, or undefined if the service does not allow it or none is known. */
+export function interruptionOf(
+  {consistency, unit}: Pick<ServiceSettings, 'consistency' | 'unit'>,
+  writers: readonly Writer[],
+): Interruption | undefined {
+  if (consistency === undefined) return undefined
+  // A container that someone else has paused must stay paused.
+  const running = writers.filter(({isPaused}) => !isPaused)
+  if (running.length === 0) return unit === undefined ? undefined : {consistency, kind: 'unit', targets: [unit]}
+  return {
+    consistency: running.some(({isDisposable}) => isDisposable) ? 'pause' : consistency,
+    kind: 'containers',
+    targets: [...new Set(running.map(({id}) => id))],
+  }
+}
+
+/**
+ * Pauses or stops programs while `work` runs. One script on their host does both steps, and resumes them when its input ends. So they
+ * also resume if the autopilot is killed or the connection breaks, in which case the result is a failure.
+ * @param onNotResumed called if the programs may still be paused or stopped
+ */
+export function whileInterrupted<T>(
+  {consistency, kind, targets}: Interruption,
+  {host, programs}: Shell,
+  onNotResumed: (failed: Failure) => void,
+  work: () => Async<T>,
+): Async<T> {
+  const [interrupt, resume] = COMMANDS[consistency][kind]
+  // A unit that is not running must stay stopped.
+  const guard = kind === 'unit' ? 'systemctl is-active --quiet -- "$@"' : 'true'
+  const script = `trap '' HUP INT TERM PIPE
+${guard} || { echo interrupted; read -r line; echo held; exit; }
+${interrupt} >/dev/null || { ${resume} >/dev/null 2>&1; exit 1; }
+echo interrupted
+read -r line && echo held
+${resume} >/dev/null`
+
+  async function run(): Promise<Result<T, Failure>> {
+    const running = programs.lasting().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
+    const ended = programs.finish(running.ended)
+    const output = watchOutput(running)
+    let result: Result<T, Failure> | undefined
+    try {
+      if (await output.isInterrupted) result = await work()
+    } finally {
+      running.process.stdin.end('done\n')
+    }
+
+    const failed = failureOfProgram({command: kind === 'unit' ? 'systemctl' : 'docker', args: [], host}, await ended)
+    if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
+    if (failed !== undefined) onNotResumed(failed)
+    if (result.isErr() || output.text().includes('held')) return result
+    return err(failure('task-failed', `the ${consistency} ended before the files were copied`))
+  }
+
+  return new ResultAsync(run())
+}
+
+function watchOutput({ended, process: child}: Running): {isInterrupted: Promise<boolean>; text(): string} {
+  let text = ''
+  const isInterrupted = new Promise<boolean>((resolve) => {
+    child.stdout.setEncoding('utf8').on('data', (piece: string) => {
+      text = (text + piece).slice(-100)
+      if (text.includes('interrupted')) resolve(true)
+    })
+    void ended.then(() => resolve(false))
+  })
+  return {isInterrupted, text: () => text}
+}

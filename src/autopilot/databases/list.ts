@@ -1,0 +1,22 @@
+import type {EngineName} from '../settings/database.js'
+import type {Database, Engine} from './engine.js'
+import {mongodb} from './engines/mongodb.js'
+import {mysql} from './engines/mysql.js'
+import {postgresql} from './engines/postgresql.js'
+
+/** The engines that keep their data in a directory. SQLite is different: see `engines/sqlite.ts`. */
+export const ENGINES: readonly Engine[] = [postgresql, mysql, mongodb]
+
+export function engineOf(name: EngineName): Engine | undefined {
+  return ENGINES.find((engine) => engine.name === name)
+}
+
+/** Names a database for people: `PostgreSQL in /srv/immich/postgres`. */
+export function titleOf({
+  engine,
+  name,
+  path,
+}: Pick<Database, 'engine' | 'name'> & {readonly path?: string | undefined}): string {
+  if (path === undefined) return name
+  return `${engine === 'sqlite' ? 'SQLite' : (engineOf(engine)?.title ?? 'database')} in ${path}`
+}

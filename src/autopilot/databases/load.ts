@@ -1,0 +1,132 @@
+import {ok, okAsync, safeTry, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {DISPLACED_FOLDER} from '../catalog/metadata.js'
+import {withCleanup, type Async} from '../catalog/payload.js'
+import {userShell} from './connect.js'
+import {containerShell, withScratchContainer} from './containers.js'
+import type {RowCounts} from './engine.js'
+import {engineOf} from './list.js'
+import {totalsOf, type StoredDump} from './manifest.js'
+import {Shell} from './shell.js'
+
+export const NOBODY = '65534:65534'
+
+/** Prints the entries of the directory, which a mount point may have. */
+const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
+[ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
+ls -A -- "$1"`
+const SUBDIRECTORY = '.homelab-loading'
+const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
+chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
+const HAND_OVER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
+/** A container may run with a user ID that its image does not know, but initdb needs a name for it. $1: `UID:GID` */
+const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
+/** Prints the ID of the image `$1`, or of the one that can be pulled as `$2`. */
+const FIND_IMAGE = `id_of() { docker image inspect --format '{{.Id}}' -- "$1" 2>/dev/null; }
+id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
+
+/** A dump that is ready to be loaded on a host. */
+export interface Load {
+  readonly dump: StoredDump
+  /** The folder with its files. */
+  readonly folder: string
+  /** Absent if the programs of the host load it. */
+  readonly image?: string | undefined
+}
+
+/** Returns the image that made a dump, and pulls it if it is missing. Fails with `not-found`. */
+export function imageFor(
+  {container}: StoredDump,
+  imageOf: (id: string) => string,
+  host: Shell,
+): Async<string | undefined> {
+  if (container === undefined) return okAsync(undefined)
+  const {digest, image} = container
+  return host
+    .run(FIND_IMAGE, {args: [imageOf(image), digest ?? image]})
+    .map((id) => id.trim())
+    .mapErr((failed) =>
+      failed.kind === 'unreachable'
+        ? failed
+        : failure('not-found', `the image ${digest ?? image} is missing, and cannot be pulled: ${failed.message}`),
+    )
+}
+
+/** Creates a data directory from a dump, for the user that the server had. The directory must be missing or empty. */
+export function loadInto(load: Load, directory: string, host: Shell): Async<string> {
+  return safeTry(async function* () {
+    if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
+      return loadIntoEmpty(load, directory, directory, host)
+    // The programs that create a data directory accept only an empty one.
+    const inner = `${directory}/${SUBDIRECTORY}`
+    yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
+    const summary = yield* loadIntoEmpty(load, inner, directory, host)
+    yield* host.run(MOVE_UP, {args: [directory]})
+    return ok(summary)
+  })
+}
+
+/** @param key identifies the scratch container */
+function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: string, host: Shell): Async<string> {
+  const {container, user = NOBODY} = dump
+  return safeTry(async function* () {
+    if (image === undefined) {
+      const isRoot = yield* isRootOn(host)
+      if (isRoot) yield* host.run(HAND_OVER, {args: [user, directory]})
+      const shell = isRoot ? userShell(host, user, directory) : new Shell(host.programs, host.host, directory)
+      return loadAndCompare(dump, folder, shell)
+    }
+
+    const inside = container?.path ?? '/scratch'
+    return withScratchContainer({key, image, mounts: new Map([[directory, inside]])}, host, (id) =>
+      containerShell(host, id, '0:0', inside)
+        .run(`${NAME_USER}\n${HAND_OVER}`, {args: [user, inside]})
+        .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, inside))),
+    )
+  })
+}
+
+/**
+ * Loads a dump with the programs of the host, and throws the result away. A dump can run any command, so this needs root, in order to
+ * run it as `nobody` and without a network. Fails with `not-supported` otherwise.
+ */
+export function loadAsNobody({dump, folder}: Load, host: Shell): Async<string> {
+  return safeTry(async function* () {
+    if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
+      return fail('not-supported', 'without a container, only root can isolate a scratch server')
+    const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
+    const loaded = host
+      .run(HAND_OVER, {args: [NOBODY, directory]})
+      .andThen(() => loadAndCompare(dump, folder, userShell(host, NOBODY, directory, ['unshare', '--net'])))
+    const lasting = new Shell(host.programs.lasting(), host.host, undefined)
+    return withCleanup(loaded, async () => lasting.run('rm -rf -- "$1"', {args: [directory]}))
+  })
+}
+
+/** Fails with `check-failed` at the first table whose row count is not the recorded one. Returns a summary. */
+export function compareRows(recorded: RowCounts, found: RowCounts): Result<string, Failure> {
+  const counts = new Map(Object.entries(found))
+  for (const [table, rows] of Object.entries(recorded)) {
+    const count = counts.get(table)
+    if (count === undefined) return fail('check-failed', `the table ${table} is missing`)
+    if (count !== rows)
+      return fail('check-failed', `the table ${table} has ${counted(count, 'row')} instead of ${rows}`)
+  }
+
+  const {rows, tables} = totalsOf(found)
+  return ok(`${counted(tables, 'table')}, ${counted(rows, 'row')}`)
+}
+
+function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
+  return safeTry(async function* () {
+    const engine = engineOf(name)
+    if (engine?.dumper === undefined) return fail('not-supported', `${name} has no dumps`)
+    const found = yield* engine.dumper.load(folder, contents, shell)
+    return compareRows(contents.tables, found).map((summary) => `${engine.title} (${summary})`)
+  })
+}
+
+function isRootOn(host: Shell): Async<boolean> {
+  return host.run('id -u').map((uid) => uid.trim() === '0')
+}

@@ -1,0 +1,56 @@
+import {ok, okAsync, safeTry, type Err, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import type {Async} from '../catalog/payload.js'
+import type {DatabasePlan} from '../settings/database.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {readActivity, type Activity} from './activity.js'
+import {withSession} from './connect.js'
+import {writersOf} from './containers.js'
+import type {Database} from './engine.js'
+import {checkClosed} from './in-use.js'
+import {interruptionOf} from './interruption.js'
+import {engineOf, titleOf} from './list.js'
+import {needsConsistency, remedyFor} from './outcome.js'
+import type {Shell} from './shell.js'
+
+/** Returns how `captureDatabases` would capture each database now. Logs in to servers, but changes nothing. */
+export function planDatabases(
+  databases: readonly Database[],
+  service: ServiceSettings,
+  host: Shell,
+): Async<DatabasePlan[]> {
+  return safeTry(async function* () {
+    const activityOf = yield* readActivity(databases, host)
+    const plans: DatabasePlan[] = []
+    for (const database of databases) plans.push(yield* planOf(database, activityOf(database), service, host))
+    return ok(plans)
+  })
+}
+
+function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings, host: Shell): Async<DatabasePlan> {
+  const {engine, path} = database
+  const named = {name: titleOf(database), engine}
+  if (engine === 'sqlite') return okAsync({...named, method: 'copy'})
+  return safeTry(async function* (): AsyncGenerator<Err<never, Failure>, Result<DatabasePlan, Failure>> {
+    const writers = path === undefined ? [] : yield* writersOf(path, host)
+    const dumper = engineOf(engine)?.dumper
+    const login =
+      dumper && (await withSession(database, dumper, {host, writers}, ({containerName}) => okAsync(containerName)))
+    if (login?.isOk() === true) return ok({...named, method: 'dump', ...defined({container: login.value})})
+    if (path !== undefined && isIdle && engine !== 'other') return ok({...named, method: 'files'})
+    const interruption = path === undefined ? undefined : interruptionOf(service, writers)
+    if (interruption !== undefined) return ok({...named, method: interruption.consistency})
+    // A stopped server, an old copy or a base backup.
+    const isStopped = path !== undefined && dumper !== undefined && writers.length === 0
+    if (isStopped && (await checkClosed([database], host)).isOk()) return ok({...named, method: 'files'})
+    const obstacle = login?.isErr() === true ? login.error : undefined
+    return ok({
+      ...named,
+      method: 'files',
+      problem: obstacle === undefined ? 'it has no consistent dump' : `it cannot be dumped: ${obstacle.message}`,
+      remedy: remedyFor(service, writers, obstacle),
+      ...(path !== undefined && needsConsistency(service, writers) && {needsConsistency: true}),
+    })
+  })
+}

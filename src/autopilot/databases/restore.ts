@@ -1,0 +1,205 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {METADATA_FOLDER} from '../catalog/metadata.js'
+import type {Async} from '../catalog/payload.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+import {removeScratchContainer} from './containers.js'
+import {findDatabases} from './detect.js'
+import {checkSqlite} from './engines/sqlite.js'
+import {titleOf} from './list.js'
+import {compareRows, imageFor, loadAsNobody, loadInto, type Load} from './load.js'
+import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
+import {Shell} from './shell.js'
+
+/**
+ * Prints the manifest in `$1`, if there is one. Links and special files in that folder are refused, because they would make the
+ * scripts read files of the host.
+ */
+const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
+[ -z "$(find "$1" ! -type f ! -type d -print -quit)" ] || { echo "${METADATA_FOLDER} in the backup has links or special files" >&2; exit 1; }
+[ ! -f "$1/${MANIFEST}" ] || cat -- "$1/${MANIFEST}"`
+
+/** $1: database, $2: path of the copy */
+const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
+
+/** A restored copy of `METADATA_FOLDER`. It may be missing, as in older backups. */
+export interface Metadata {
+  readonly folder: string
+  readonly host?: RemoteHost | undefined
+}
+
+export interface LoadedDatabases {
+  /** What was loaded and checked: `PostgreSQL (12 tables, 3400 rows)`. */
+  readonly passed: readonly string[]
+  /** What could not be loaded or checked, and why. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Returns the image on this host for an image ID that the backup recorded. For an image that has to be built from the restored
+ * files, it returns the step that builds it.
+ */
+export type ImageOf = (id: string) => string | (() => Async<string>)
+
+export interface DatabaseTargets {
+  /** Returns where a path of the backup is restored, or undefined if the restore must not write there. */
+  pathOf(stored: string): string | undefined
+  /** Default: the same ID. */
+  readonly imageOf?: ImageOf | undefined
+}
+
+/**
+ * Checks that the dumps of a backup can be loaded on a host, before anything is changed. Returns the step that creates their data
+ * directories, which must be missing or empty by then. That step fails with `check-failed` if a dump is damaged.
+ */
+export function prepareDatabases(
+  metadata: Metadata,
+  targets: DatabaseTargets,
+  programs: Programs,
+): Async<() => Async<LoadedDatabases>> {
+  const host = new Shell(programs, metadata.host, undefined)
+  const prepare = (dump: StoredDump): Async<Load> =>
+    prepareLoad(dump, metadata.folder, targets, host).mapErr((failed) => about(dump, failed))
+  return safeTry(async function* () {
+    const {dumps} = yield* readManifest(metadata.folder, host)
+    const loads: {readonly dump: StoredDump; readonly load?: Load; readonly directory: string}[] = []
+    const warnings: string[] = []
+    for (const dump of dumps) {
+      const directory = dump.path === undefined ? undefined : targets.pathOf(dump.path)
+      if (directory === undefined) {
+        const where = `DIR${METADATA_FOLDER}/${DUMPS}/${dump.folder}`
+        warnings.push(`${titleOf(dump)} was not restored; restore with --to DIR, and load the dump in ${where}`)
+        continue
+      }
+
+      if (dump.container === undefined && dump.user?.startsWith('0:') === true)
+        return fail('refused', `${titleOf(dump)} would be loaded as root`, {
+          hint: 'Restore with --to DIR, and load the dump by hand',
+        })
+      // The scratch server of a killed restore would go on writing to the directory.
+      if (dump.container !== undefined) await removeScratchContainer(directory, host)
+      const isBuiltLater = dump.container !== undefined && typeof targets.imageOf?.(dump.container.image) === 'function'
+      loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
+    }
+
+    const loadAll = (): Async<LoadedDatabases> =>
+      safeTry(async function* () {
+        const passed: string[] = []
+        for (const {directory, dump, load: prepared} of loads) {
+          const load = prepared ?? (yield* prepare(dump))
+          passed.push(yield* loadInto(load, directory, host).mapErr((failed) => about(dump, failed)))
+        }
+
+        return ok({passed, warnings})
+      })
+    return ok(loadAll)
+  })
+}
+
+export interface TestedDatabases extends LoadedDatabases {
+  /** For each data directory of the original: the directory below `scratch` that was created from its dump. */
+  readonly directories: ReadonlyMap<string, string>
+}
+
+/**
+ * Loads every dump of a restored backup into a scratch server, checks the integrity of all databases, and compares their row
+ * counts with those of the backup. Writes nothing below `root`. Fails with `check-failed`.
+ * @param root the folder on this machine with the restored files
+ * @param scratch an empty folder on this machine
+ */
+export function testDatabases(
+  root: string,
+  scratch: string,
+  options: Pick<DatabaseTargets, 'imageOf'>,
+  programs: Programs,
+): Async<TestedDatabases> {
+  const host = new Shell(programs, undefined, undefined)
+  const metadata = path.join(root, METADATA_FOLDER)
+  return safeTry(async function* () {
+    const manifest = yield* readManifest(metadata, host)
+    const files = yield* testSqlite(root, scratch, manifest, host)
+    const passed = [...files.passed]
+    const warnings = [...files.warnings]
+    const directories = new Map<string, string>()
+    for (const dump of manifest.dumps) {
+      const directory = path.join(scratch, dump.folder)
+      const loaded = await prepareLoad(dump, metadata, options, host).andThen((load) =>
+        load.image === undefined ? loadAsNobody(load, host) : loadInto(load, directory, host),
+      )
+      if (loaded.isOk()) {
+        passed.push(loaded.value)
+        if (dump.path !== undefined && dump.container !== undefined) directories.set(dump.path, directory)
+      } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
+        warnings.push(`the dump of ${titleOf(dump)} was not loaded: ${loaded.error.message}`)
+      } else {
+        return err(about(dump, loaded.error))
+      }
+    }
+
+    return ok({passed, warnings, directories})
+  })
+}
+
+/** Checks every SQLite database below `root`, including those that were read like other files. */
+function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: Shell): Async<LoadedDatabases> {
+  const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))
+  const realRoot = fs.realpathSync(root)
+  // A link in the restored tree may lead to a database of this machine.
+  const isInside = (file: string): boolean =>
+    fs.existsSync(file) && fs.realpathSync(file) === realRoot + file.slice(root.length)
+  const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0
+  return safeTry(async function* () {
+    const found = yield* findDatabases({paths: [root], exclude: [], excludedPaths: []}, host.programs)
+    const files = new Set([...recorded.keys(), ...found.flatMap(({engine, name}) => (engine === 'sqlite' ? name : []))])
+    const unchecked = new Set<string>()
+    let checked = 0
+    for (const file of files) {
+      const name = `SQLite in ${file.slice(root.length)}`
+      if (!isInside(file)) return fail('check-failed', `${name} is missing`)
+      // Applying a rollback journal would delete any file that it names as its super-journal.
+      if (hasData(`${file}-journal`)) continue
+      const mergesWal = hasData(`${file}-wal`)
+      const copy = mergesWal ? path.join(scratch, 'sqlite') : file
+      if (mergesWal) yield* host.run(COPY_WITH_WAL, {args: [file, copy]})
+      const {damage, tables, unchecked: reason} = yield* checkSqlite(copy, {isQuick: false, mergesWal}, host)
+      if (damage !== undefined) return fail('check-failed', `${name} is damaged: ${damage}`)
+      if (reason === undefined) {
+        yield* compareRows(recorded.get(file) ?? {}, tables).mapErr((failed) => ({
+          ...failed,
+          message: `${name}: ${failed.message}`,
+        }))
+        checked++
+      } else {
+        unchecked.add(`${name} was not checked: ${reason}`)
+      }
+    }
+
+    return ok({
+      passed: checked === 0 ? [] : [counted(checked, 'SQLite database')],
+      warnings: [...unchecked].slice(0, 3),
+    })
+  })
+}
+
+function readManifest(folder: string, host: Shell): Async<Manifest> {
+  return host.run(READ_MANIFEST, {args: [folder]}).andThen((text) => parseManifest(text))
+}
+
+function prepareLoad(
+  dump: StoredDump,
+  metadata: string,
+  {imageOf = (id) => id}: Pick<DatabaseTargets, 'imageOf'>,
+  host: Shell,
+): Async<Load> {
+  const named = dump.container === undefined ? '' : imageOf(dump.container.image)
+  return (typeof named === 'string' ? okAsync(named) : named())
+    .andThen((id) => imageFor(dump, () => id, host))
+    .map((image) => ({dump, folder: `${metadata}/${DUMPS}/${dump.folder}`, image}))
+}
+
+function about(dump: StoredDump, failed: Failure): Failure {
+  return {...failed, message: `${titleOf(dump)}: ${failed.message}`}
+}

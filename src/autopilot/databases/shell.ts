@@ -1,0 +1,52 @@
+import {ResultAsync} from 'neverthrow'
+import type {Async} from '../catalog/payload.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+
+/** Limit for what a script may print, in bytes. A container may be hostile. */
+const MAX_OUTPUT_BYTES = 32 * 2 ** 20
+
+/** $1: file for stdin, $2: file for stdout, other arguments: the program */
+const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
+
+export interface ScriptOptions {
+  /** `$1`, `$2` and so on. Never secrets. */
+  readonly args?: readonly string[]
+  /** Text for stdin, which is the way to pass a secret. */
+  readonly input?: string
+  /** File on the host for stdin, instead of `input`. */
+  readonly inputFile?: string
+  /** File on the host that receives stdout. */
+  readonly outputFile?: string
+}
+
+/** Runs POSIX shell scripts where the programs of a database are: in a container, or on a host. */
+export class Shell {
+  constructor(
+    readonly programs: Programs,
+    readonly host: RemoteHost | undefined,
+    /** The data directory or file as the scripts see it. Absent for a server that is reached through the network. */
+    readonly dataPath: string | undefined,
+    /** The words before `sh`, such as `docker exec -i ID`. */
+    private readonly prefix: readonly string[] = [],
+  ) {}
+
+  /** Returns the output of a script. Fails with `task-failed` and the end of its error output, or with `unreachable`. */
+  run(script: string, {args = [], input = '', inputFile = '', outputFile = ''}: ScriptOptions = {}): Async<string> {
+    const words = [...this.prefix, 'sh', '-c', script, 'sh', ...args]
+    const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
+    return new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})).mapErr((failed) => ({
+      ...failed,
+      message: failed.message.replace(/^sh(?: on \S+)? failed with exit code \d+: /, ''),
+    }))
+  }
+
+  /** Returns a shell whose scripts also run after an interruption, for cleaning up. */
+  lasting(): Shell {
+    return new Shell(this.programs.lasting(), this.host, this.dataPath, this.prefix)
+  }
+
+  /** Returns a shell on the same host, outside of any container. */
+  onHost(): Shell {
+    return new Shell(this.programs, this.host, undefined)
+  }
+}

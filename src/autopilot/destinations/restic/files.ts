@@ -1,0 +1,172 @@
+import {deflateRawSync, inflateRawSync} from 'node:zlib'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import {sinkFailure, type Async, type Sink, type SnapshotEntry} from '../../catalog/payload.js'
+import {drain} from '../../programs/streams.js'
+import {ByteReader, readEntries, type Take, type TarEntry} from '../../programs/tar-entries.js'
+import {toBytes, toText} from '../../programs/tar-format.js'
+import {exactly} from '../../programs/tar.js'
+import {parseJson} from './messages.js'
+import type {Restic} from './restic.js'
+
+/** How many files one restic command names. */
+const MAX_NAMES = 2000
+/** Replaces the bytes of a file name that are not UTF-8. Programs print different numbers of them. */
+const INVALID = /\uFFFD+/g
+/** Starts each file in the output of `restic find`. In a JSON string, the quotes would be escaped. */
+const NODE_START = '{"path":'
+
+const TYPES = new Map<string, TarEntry['type']>([
+  ['file', 'file'],
+  ['dir', 'directory'],
+  ['symlink', 'symlink'],
+  ['fifo', 'fifo'],
+  ['dev', 'block-device'],
+  ['chardev', 'character-device'],
+])
+
+/** The setuid, setgid and sticky bits in Go's `FileMode`, and in POSIX. */
+const MODE_BITS = [
+  [2 ** 23, 0o4000],
+  [2 ** 22, 0o2000],
+  [2 ** 20, 0o1000],
+] as const
+
+const nodeSchema = z.object({
+  path: z.string(),
+  type: z.string(),
+  mode: z.optional(z.number()),
+  uid: z.optional(z.number()),
+  gid: z.optional(z.number()),
+  size: z.optional(z.number()),
+  mtime: z.string(),
+  ctime: z.optional(z.string()),
+  links: z.optional(z.number()),
+  linktarget: z.optional(z.string()),
+  inode: z.optional(z.number()),
+  device_id: z.optional(z.number()),
+})
+
+type OnFile = (entry: SnapshotEntry, take: Take | undefined) => Promise<void>
+
+/** Runs restic on one snapshot. */
+interface Commands {
+  find(pattern: string, sink: Sink): Async<void>
+  /** Reads a directory as an archive, and a regular file as it is. */
+  dump(sink: Sink, format?: 'zip'): Async<void>
+}
+
+/** Restores files and directories with their full paths below a folder. */
+export function extractFiles(restic: Restic, id: string, folder: string, paths: readonly string[]): Async<void> {
+  return safeTry(async function* () {
+    const restore = ['restore', id, '--target', folder, ...((await restic.isAtLeast(15)) ? ['--sparse'] : [])]
+    for (let start = 0; start < paths.length; start += MAX_NAMES) {
+      const patterns = paths.slice(start, start + MAX_NAMES).map((path) => exactly(path).replaceAll(INVALID, '*'))
+      yield* restic.run(paths.includes('/') ? restore : [...restore, ...patterns.map((text) => `--include=${text}`)])
+    }
+
+    return ok()
+  })
+}
+
+/**
+ * Reports the files at and below a path. `restic dump` has their contents and their exact names, and `restic find` has everything
+ * else. Both walk a snapshot in the same order.
+ */
+export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
+  return safeTry(async function* () {
+    // Compressed, because the list of 400,000 files has 130 MB.
+    const found: Buffer[] = []
+    yield* commands.find(path === '/' ? '*' : exactly(path), async (bytes) => {
+      for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
+    })
+    const nodes = nodesIn(found)
+    const first = yield* ResultAsync.fromThrowable(async () => nodes.next().value, sinkFailure)()
+    let next = first
+
+    /** Reports the nodes that the archive lacks, up to the given path, and returns the node of that path. */
+    async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
+      for (let node = next; node !== undefined; node = next) {
+        next = nodes.next().value
+        if (name !== undefined && comparable(node.path) === comparable(name)) return node
+        await onFile({...node, hasUnknownName: toText(node.path).includes('\uFFFD')}, undefined)
+      }
+
+      return undefined
+    }
+
+    const merge: Sink = async (bytes) => {
+      for await (const {entry, take} of readEntries(bytes)) {
+        if (entry.path === '/') continue
+        const node = await skipTo(entry.path)
+        if (node === undefined) throw new Error(`restic does not list ${toText(entry.path)}`)
+        await onFile({...node, ...defined({path: entry.path, link: entry.link, attributes: entry.attributes})}, take)
+      }
+    }
+
+    if (path === '/' || first?.type === 'directory') {
+      const merged = await commands.dump(merge)
+      // The names of some extended attributes do not fit into a tar archive. A zip archive has none, but verifies the same data.
+      yield* merged.isErr() && merged.error.message.includes('cannot encode header')
+        ? commands.dump(drain, 'zip')
+        : merged
+    } else if (first?.type === 'file') {
+      yield* commands.dump(async (bytes) => {
+        const reader = new ByteReader(bytes)
+        await onFile((await skipTo(first.path))!, (length) => reader.take(length))
+        await drain(bytes)
+      })
+    }
+
+    return ResultAsync.fromThrowable(skipTo, sinkFailure)().map(() => undefined)
+  })
+}
+
+function comparable(name: string): string {
+  return toText(name).replaceAll(INVALID, '\uFFFD')
+}
+
+/** Parses the output of `restic find`, which is one line of any length. Throws if it is malformed. */
+function* nodesIn(blocks: readonly Buffer[]): Generator<SnapshotEntry, undefined> {
+  let rest = ''
+  let isFirst = true
+  for (const [index, block] of blocks.entries()) {
+    const pieces = (rest + inflateRawSync(block).toString('latin1')).split(NODE_START)
+    rest = index === blocks.length - 1 ? '' : pieces.pop()!
+    for (const piece of pieces) {
+      const entry = isFirst ? undefined : entryOf(NODE_START + piece.replace(/(?:,|\],"hits":[^{]*)$/, ''))
+      isFirst = false
+      if (entry !== undefined) yield entry
+    }
+  }
+}
+
+/** Returns undefined for a socket, which restic does not restore. */
+function entryOf(json: string): SnapshotEntry | undefined {
+  const node = parseJson(toText(json), nodeSchema)
+  if (node === undefined) throw new Error('restic printed an invalid list of files')
+  const {ctime, device_id: device, gid = 0, inode, links = 1, linktarget, mode = 0, mtime, size = 0, uid = 0} = node
+  const type = TYPES.get(node.type)
+  if (type === undefined) return undefined
+  const special = MODE_BITS.reduce((bits, [inGo, inPosix]) => (mode & inGo ? bits | inPosix : bits), 0)
+  return {
+    path: toBytes(node.path),
+    type,
+    mode: (mode & 0o777) | special,
+    uid,
+    gid,
+    mtime: secondsOf(mtime),
+    size: type === 'file' ? size : 0,
+    ...(linktarget !== undefined && {link: toBytes(linktarget)}),
+    // Older versions of restic hide the inode number.
+    inode: type === 'file' && links > 1 ? `${device} ${inode ?? `${ctime} ${mtime} ${links}`}` : undefined,
+  }
+}
+
+/** Converts a time such as `2026-01-31T03:30:00.123456789+01:00` without rounding it. */
+function secondsOf(time: string): string {
+  const [fraction = '.0'] = /\.\d+/.exec(time) ?? []
+  const seconds = Date.parse(time.replace(fraction, '')) / 1000
+  return seconds >= 0 ? seconds + fraction : (seconds + Number(fraction)).toFixed(6)
+}

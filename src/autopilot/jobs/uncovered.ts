@@ -1,0 +1,41 @@
+import type {Autopilot} from '../autopilot.js'
+import {ALL_SERVICES} from '../catalog/findings.js'
+import type {FindingDraft} from '../catalog/records.js'
+import type {UncoveredItem} from '../catalog/source.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {reportFindings} from './findings.js'
+
+/** Limit for the items in one finding, because alerts are read on a phone. */
+const MAX_LISTED = 3
+
+/**
+ * Records one notice for each host with data that no service covers. The subject lists the host and the items, so a new item opens
+ * a new finding. Covering some of the items keeps the finding and its acknowledgement.
+ */
+export async function reviewUncovered(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
+  const hosts = await autopilot.drivers.uncovered?.(services)
+  if (hosts === undefined || autopilot.signal.aborted) return
+  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'data-uncovered')
+  if (hosts.length === 0 && recorded.length === 0) return
+  const drafts = hosts.flatMap(({host, items}): FindingDraft[] => {
+    const known = recorded.find(({subject}) => subject.startsWith(`${host}\n`))
+    if (items === undefined) return known === undefined ? [] : [known]
+    if (items.length === 0) return []
+    const titles = items.map(({title}) => title)
+    const isKnown = known !== undefined && titles.every((title) => known.subject.includes(`\n${title}\n`))
+    return [draftFor(host, items, isKnown ? known.subject : [host, ...titles, ''].join('\n'))]
+  })
+  reportFindings(autopilot, {service: ALL_SERVICES, kinds: ['data-uncovered']}, drafts)
+}
+
+function draftFor(host: string, items: readonly UncoveredItem[], subject: string): FindingDraft {
+  const listed = items.slice(0, MAX_LISTED).map(({title}) => title)
+  const more = items.length > MAX_LISTED ? ` and ${items.length - MAX_LISTED} more` : ''
+  return {
+    kind: 'data-uncovered',
+    subject,
+    severity: 'notice',
+    message: `no service backs up ${listed.join(', ')}${more} on ${host}`,
+    nextStep: 'To see the lines to add to the config file: homelab autopilot validate --online',
+  }
+}

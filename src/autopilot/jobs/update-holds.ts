@@ -1,0 +1,38 @@
+import type {Autopilot} from '../autopilot.js'
+import type {Hold, Replica} from '../catalog/records.js'
+import {assess, isUsable} from '../catalog/verdict.js'
+import {timeOfRun} from '../settings/run.js'
+import type {Target} from '../settings/target.js'
+
+const RECENT_UPDATES = 200
+
+/**
+ * Returns the holds that updates cause at a target. The backup from before an update is a rollback point for `keep_snapshot`, and
+ * for longer if the last update has left the service broken. Such backups do not use up the places of `keep_last`.
+ */
+export function updateHolds(
+  {settings, state, timing}: Autopilot,
+  {destination, service}: Target,
+  replicas: readonly Replica[],
+): Hold[] {
+  const updates = state
+    .stepsOf(service.name, RECENT_UPDATES, ['update'])
+    .filter(({result}) => typeof result?.['backupRun'] === 'string')
+  if (updates.length === 0) return []
+
+  const begun = updates.filter(({result}) => result?.['wayBack'] !== undefined)
+  const rollbackPoints = begun
+    .filter(({endedAt = Infinity, outcome, result}, index) => {
+      const isSettled = outcome === 'ok' || result?.['kind'] === 'rolled-back'
+      return timing.now() - endedAt <= settings.updates.keepMs || (index === 0 && !isSettled)
+    })
+    .map(({result}) => String(result?.['backupRun']))
+    .map((run) => ({run, time: timeOfRun(run)}))
+
+  const backupRuns = new Set(updates.map(({result}) => result?.['backupRun']))
+  const regular = replicas
+    .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
+    .map(({receipt}) => receipt)
+    .sort((a, b) => b.time - a.time)
+  return [...rollbackPoints, ...regular.slice(0, destination.backup.retention.last ?? 0)]
+}

@@ -1,0 +1,125 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Programs, RemoteHost} from '../program.js'
+import type {ComposeInvocation, Container} from './compose-project.js'
+import {locateProject, membersOf, renderProject, type ComposeProject} from './compose.js'
+import {inspectContainers, parsed} from './containers.js'
+
+/** The settings of a Docker service. It has either `compose` or `container`. */
+export interface DockerService {
+  readonly compose?: string | undefined
+  readonly project?: string | undefined
+  readonly container?: string | undefined
+  readonly host?: RemoteHost | undefined
+}
+
+/** A Compose project, or a container that was started with `docker run`. */
+export interface Application {
+  readonly host?: RemoteHost | undefined
+  /** Absent for `docker run`, and if the Compose files are gone. */
+  readonly project?: ComposeProject
+  /** Set instead of `project` if Compose cannot read the files. */
+  readonly unreadable?: {readonly invocation: ComposeInvocation; readonly failure: Failure}
+  /** Includes stopped containers and siblings, but not those of `docker compose run`. */
+  readonly containers: readonly Container[]
+}
+
+/** The files are gone, Compose is not installed, or it rejects the files, e.g. for a variable that only a shell had set. */
+const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
+
+export interface Volume {
+  readonly name: string
+  readonly driver: string
+  /** Where Docker mounts the volume on the host. */
+  readonly mountpoint: string
+  /** Where its files are read: the `device` of a volume that is a bind mount, otherwise `mountpoint`. */
+  readonly path: string
+  /** Driver options. Those of network shares may contain a password. */
+  readonly options: Readonly<Record<string, string>>
+  readonly labels: Readonly<Record<string, string>>
+}
+
+/**
+ * Reads a Docker service as it runs. If Compose cannot read the files of a project, its containers still describe it. Fails with
+ * `not-found` if there are neither files nor containers, and with `config-invalid` if several projects share the folder.
+ */
+export async function readApplication(
+  {compose, container, host, project}: DockerService,
+  programs: Programs,
+): Promise<Result<Application, Failure>> {
+  return safeTry(async function* () {
+    if (compose === undefined) {
+      const all = yield* await inspectContainers([], host, programs)
+      const containers = all.filter(({name}) => name === container)
+      if (containers.length > 0) return ok({host, containers})
+      return fail('not-found', `container ${container} not found`, {
+        hint: 'Set container to a name from docker ps --all, or restore the service with backup restore --in-place',
+      })
+    }
+
+    const location = {path: compose, host, project}
+    const located = yield* await locateProject(location, programs)
+    const rendered = await renderProject(location, located, true, programs)
+    if (rendered.isOk()) return ok({host, ...rendered.value})
+    const {invocation} = located
+    const containers = yield* await membersOf(invocation.name, located, host, programs)
+    const isDescribed = containers.some(({service}) => service !== undefined)
+    return isDescribed && UNREADABLE.has(rendered.error.kind)
+      ? ok({host, containers, unreadable: {invocation, failure: rendered.error}})
+      : err(rendered.error)
+  })
+}
+
+const stringsSchema = z.nullish(z.record(z.string(), z.string()))
+const volumesSchema = z.array(
+  z.object({
+    Name: z.string(),
+    Driver: z.optional(z.string()),
+    Mountpoint: z.string(),
+    Options: stringsSchema,
+    Labels: stringsSchema,
+  }),
+)
+
+/** Returns the existing volumes that the Compose files name or the containers mount, including anonymous ones. */
+export async function readVolumes(
+  {containers, host, project}: Application,
+  programs: Programs,
+  declared = project?.services.flatMap(({volumes}) => volumes) ?? [],
+): Promise<Result<Volume[], Failure>> {
+  // An image may keep its data in an anonymous volume, e.g. postgres:18 with the mount point of postgres:17.
+  const mounted = containers.flatMap(({mounts}) => mounts.flatMap(({volume}) => volume ?? []))
+  const used = [...new Set([...declared, ...mounted])]
+  if (used.length === 0) return ok([])
+  const listed = await programs.run({command: 'docker', args: ['volume', 'ls', '--quiet'], host})
+  if (listed.isErr()) return err(listed.error)
+  const existing = new Set(listed.value.split('\n'))
+  const names = used.filter((name) => existing.has(name))
+  return inspectVolumes(names, host, programs)
+}
+
+/** Returns volumes by name. Fails with `task-failed` if one of them does not exist. */
+export async function inspectVolumes(
+  names: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<Volume[], Failure>> {
+  if (names.length === 0) return ok([])
+  const printed = await programs.run({command: 'docker', args: ['volume', 'inspect', ...names], host})
+  return printed
+    .andThen((text) => parsed(text, volumesSchema))
+    .map((volumes) =>
+      volumes.map(({Driver, Labels, Mountpoint, Name, Options}) => {
+        const isBind = Options?.['o']?.split(',').some((option) => option === 'bind' || option === 'rbind') === true
+        return {
+          name: Name,
+          driver: Driver ?? 'local',
+          mountpoint: Mountpoint,
+          path: (isBind ? Options['device'] : undefined) ?? Mountpoint,
+          options: Options ?? {},
+          labels: Labels ?? {},
+        }
+      }),
+    )
+}

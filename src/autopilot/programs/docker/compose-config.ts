@@ -1,0 +1,156 @@
+import {posix} from 'node:path'
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import {isWithin} from '../paths.js'
+import type {ComposeInvocation, ComposeService, Container} from './compose-project.js'
+import {MOUNT_FOLDER_LABEL} from './invocations.js'
+
+const filesSchema = z.optional(z.nullable(z.record(z.string(), z.nullish(z.object({file: z.optional(z.string())})))))
+const mountSchema = z.union([
+  z.string(),
+  z.object({type: z.string(), source: z.optional(z.string()), target: z.string(), read_only: z.optional(z.boolean())}),
+])
+
+/** The output that both programs have in common. The older one prints mounts in short form and no project name. */
+const configSchema = z.object({
+  configs: filesSchema,
+  secrets: filesSchema,
+  name: z.optional(z.string()),
+  services: z.record(
+    z.string(),
+    z.object({
+      image: z.optional(z.string()),
+      build: z.optional(z.unknown()),
+      platform: z.optional(z.string()),
+      pull_policy: z.optional(z.string()),
+      profiles: z.optional(z.array(z.string())),
+      depends_on: z.optional(z.union([z.array(z.string()), z.record(z.string(), z.object({condition: z.string()}))])),
+      environment: z.nullish(z.record(z.string(), z.unknown())),
+      volumes: z.optional(z.array(mountSchema)),
+      volumes_from: z.optional(z.array(z.string())),
+    }),
+  ),
+  volumes: z.optional(
+    z.record(z.string(), z.nullish(z.object({name: z.optional(z.string()), external: z.optional(z.unknown())}))),
+  ),
+})
+export type ComposeConfig = z.infer<typeof configSchema>
+
+interface ConfiguredMount {
+  /** A path on the host, or the key of a volume in the Compose file. */
+  readonly source: string
+  readonly target: string
+  readonly mode: string
+}
+
+/** Parses the output of `docker compose config`; undefined if it is not what was expected. */
+export async function parseConfig(text: string): Promise<ComposeConfig | undefined> {
+  const {parseDocument} = await import('yaml')
+  return configSchema.safeParse(parseDocument(text).toJS()).data
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** Parses a Compose file as it was written, with its variables. Any other text has no services. */
+export async function parseComposeFile(text: string): Promise<{include?: unknown; services: Map<string, Fields>}> {
+  const {parse} = await import('yaml')
+  try {
+    const {include, services} = Object(parse(text, {logLevel: 'silent', merge: true})) as Fields
+    const entries = Object.entries(Object(services) as Fields)
+    return {include, services: new Map(entries.map(([name, service]) => [name, Object(service) as Fields]))}
+  } catch {
+    return {services: new Map()}
+  }
+}
+
+export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: ComposeInvocation): ComposeService[] {
+  const all = Object.entries(services)
+  const jobs = new Set(
+    all.flatMap(([, {depends_on: needed = {}}]) =>
+      Object.entries(needed).flatMap(([name, how]) =>
+        typeof how === 'object' && how.condition === 'service_completed_successfully' ? [name] : [],
+      ),
+    ),
+  )
+  const onHost = (source: string): string => {
+    if (source.startsWith('/')) return bindSource(posix.resolve(unescaped(source)), invocation)
+    const {external, name} = volumes?.[source] ?? {}
+    return name ?? (external ? source : `${invocation.name}_${source}`)
+  }
+  return all.map(([name, service]) => {
+    const {build, environment, image, platform, profiles = [], pull_policy: policy} = service
+    const mounts = new Map(
+      mountsOf(service).map(({source, target}) => [posix.resolve('/', unescaped(target)), onHost(source)]),
+    )
+    const variables = Object.entries(environment ?? {})
+    const isPulled = build === undefined && policy !== 'never' && policy !== 'build'
+    return {
+      name,
+      isJob: jobs.has(name),
+      isOptional: profiles.length > 0,
+      mounts,
+      binds: [...mounts.values()].filter((source) => source.startsWith('/')),
+      volumes: [...mounts.values()].filter((source) => !source.startsWith('/')),
+      hasVolumesFrom: service.volumes_from !== undefined,
+      environment: new Map(variables.map(([key, value]) => [key, value === null ? null : unescaped(String(value))])),
+      ...(isPulled && defined({image, platform})),
+      ...(build !== undefined && {isBuilt: true}),
+    }
+  })
+}
+
+/** Compose prints its configuration so that it can be read again, with `$$` for `$`. */
+function unescaped(text: string): string {
+  return text.replaceAll('$$', '$')
+}
+
+/** Returns the bind mounts and named volumes of a service. */
+function mountsOf({volumes = []}: ComposeConfig['services'][string]): ConfiguredMount[] {
+  return volumes.flatMap((mount) => {
+    if (typeof mount === 'string') {
+      // A mount that consists only of a target is an anonymous volume.
+      const [source = '', target, mode = 'rw'] = mount.split(':')
+      return target === undefined ? [] : {source, target, mode}
+    }
+
+    const {read_only: isReadOnly, source, target, type} = mount
+    return source === undefined || type === 'tmpfs' || type === 'image'
+      ? []
+      : {source, target, mode: isReadOnly === true ? 'ro' : 'rw'}
+  })
+}
+
+function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): string {
+  return mountFolder !== undefined && isWithin(path, folder) ? posix.join(mountFolder, path.slice(folder.length)) : path
+}
+
+/**
+ * Returns a Compose file that moves the relative bind mounts to the `mountFolder`; undefined if there is nothing to move. Compose
+ * has only one project folder, but a Portainer stack has its `env_file` in Portainer's volume and its bind mounts on the host.
+ */
+export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
+  if (invocation.mountFolder === undefined) return undefined
+  const overrides = Object.entries(services).map(([name, service]) => {
+    const volumes = mountsOf(service)
+      .filter(({source}) => isWithin(source, invocation.folder))
+      .map(({mode, source, target}) => `${bindSource(source, invocation)}:${target}:${mode}`)
+    return [name, {volumes, labels: {[MOUNT_FOLDER_LABEL]: invocation.mountFolder}}] as const
+  })
+  const hasMounts = overrides.some(([, {volumes}]) => volumes.length > 0)
+  return hasMounts ? JSON.stringify({services: Object.fromEntries(overrides)}) : undefined
+}
+
+/**
+ * Returns the profiles that were enabled, which no label records. All services of such a profile have a container. A profile that
+ * consists of finished jobs does not count, or each `up` would run them again.
+ */
+export function enabledProfiles({services}: ComposeConfig, containers: readonly Container[]): string[] {
+  const all = Object.entries(services)
+  const names = new Set(all.flatMap(([, {profiles = []}]) => profiles))
+  return [...names].sort().filter((profile) => {
+    const members = all
+      .filter(([, {profiles = []}]) => profiles.includes(profile))
+      .map(([name]) => containers.find(({service}) => service === name))
+    return !members.includes(undefined) && members.some((container) => container?.isFinishedJob !== true)
+  })
+}

@@ -1,0 +1,66 @@
+import {createHash, randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import * as z from 'zod/mini'
+import {addressOf, type Programs} from '../program.js'
+import type {ComposeInvocation, ComposeLocation} from './compose-project.js'
+import {parsed} from './containers.js'
+
+const strings = z.array(z.string())
+const memorySchema = z.object({
+  invocation: z.optional(
+    z.object({
+      name: z.string(),
+      folder: z.string(),
+      files: strings,
+      envFiles: strings,
+      profiles: strings,
+      mountFolder: z.optional(z.string()),
+    }),
+  ),
+  mounts: z.optional(z.array(z.object({service: z.string(), destination: z.string(), source: z.string()}))),
+  stopped: z.optional(strings),
+})
+
+/** What was last seen of a project. `docker compose down` deletes the containers, and with them the only other record. */
+export interface ProjectMemory {
+  readonly invocation?: ComposeInvocation | undefined
+  readonly mounts?: z.infer<typeof memorySchema>['mounts']
+  /** The names of the containers that `autopilot stop` has stopped. */
+  readonly stopped?: readonly string[] | undefined
+}
+
+/** Returns what was last seen of a project; nothing if the record is missing or damaged. */
+export function recall(location: ComposeLocation, programs: Programs): ProjectMemory {
+  const file = fileOf(location, programs)
+  try {
+    return file === undefined ? {} : parsed(fs.readFileSync(file, 'utf8'), memorySchema).unwrapOr({})
+  } catch {
+    return {}
+  }
+}
+
+/** Updates the record of a project. Never fails, because an unwritable state folder must not prevent a backup. */
+export function remember(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
+  const file = fileOf(location, programs)
+  const before = recall(location, programs)
+  const text = JSON.stringify({...before, ...seen})
+  if (file === undefined || text === JSON.stringify(before)) return
+  const temporary = `${file}.${randomUUID()}`
+  try {
+    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
+    try {
+      fs.writeFileSync(temporary, text, {mode: 0o600})
+      fs.renameSync(temporary, file)
+    } finally {
+      fs.rmSync(temporary, {force: true})
+    }
+  } catch {
+    // The next health check tries again.
+  }
+}
+
+function fileOf({host, path: place, project}: ComposeLocation, {memory}: Programs): string | undefined {
+  const key = createHash('sha256').update(JSON.stringify([addressOf(host), place, project]))
+  return memory && path.join(memory.folder, 'compose', `${key.digest('hex').slice(0, 32)}.json`)
+}

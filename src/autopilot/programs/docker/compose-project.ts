@@ -1,0 +1,221 @@
+import {posix} from 'node:path'
+import {isWithin} from '../paths.js'
+import type {RemoteHost} from '../program.js'
+
+/** A service of a Compose project. */
+export interface ComposeService {
+  readonly name: string
+  /** Name of the image in the Compose file; undefined if it is built locally. */
+  readonly image?: string
+  /** Platform of the image if it differs from that of the host, e.g. `linux/arm64`. */
+  readonly platform?: string
+  /** Set if Compose can build the image. */
+  readonly isBuilt?: true
+  /** True for containers that run once before others start, e.g. to prepare a database. */
+  readonly isJob: boolean
+  /** True if the service belongs to a profile, so it may never have been started. */
+  readonly isOptional: boolean
+  /** Paths on the host that are mounted in the container. */
+  readonly binds: readonly string[]
+  /** Names of the mounted volumes. */
+  readonly volumes: readonly string[]
+  /** The path or the name of the volume for each path in the container. */
+  readonly mounts?: ReadonlyMap<string, string>
+  readonly hasVolumesFrom?: boolean
+  /** May contain secrets. A value is null if Compose would take it from the shell. */
+  readonly environment?: ReadonlyMap<string, string | null>
+}
+
+/** The options with which a Compose project is started. All paths are absolute paths on its host. */
+export interface ComposeInvocation {
+  /** `--project-name` */
+  readonly name: string
+  /** `--project-directory` */
+  readonly folder: string
+  /** `--file`, in order. If empty, Compose finds the files in `folder`. */
+  readonly files: readonly string[]
+  /** `--env-file`, in order. If empty, Compose reads `.env`. */
+  readonly envFiles: readonly string[]
+  /** `--profile` */
+  readonly profiles: readonly string[]
+  /** The folder that relative bind mounts start from, if it is not `folder`. Portainer stacks have one. */
+  readonly mountFolder?: string | undefined
+}
+
+/** Path of the folder or of the file of a Compose project. */
+export interface ComposeLocation {
+  readonly path: string
+  readonly host?: RemoteHost | undefined
+  /** Name of the project, if several were started from `path`. */
+  readonly project?: string | undefined
+  /** Reads the project with exactly these options, and ignores the labels of containers. */
+  readonly invocation?: ComposeInvocation | undefined
+}
+
+export interface Mount {
+  /** `bind`, `volume` or `tmpfs`. */
+  readonly type: string
+  /** Name of the volume. */
+  readonly volume?: string
+  /** Path on the host. */
+  readonly source: string
+  /** Path in the container. */
+  readonly destination: string
+  readonly isReadOnly: boolean
+}
+
+export interface Container {
+  readonly id: string
+  readonly name: string
+  /**
+   * Name of the service in the Compose project. Absent if Compose did not create the container: it was started with
+   * `docker run`, or it is a sibling that another container created with the label of the project.
+   */
+  readonly service?: string
+  /** Name of the Compose project that the container belongs to. */
+  readonly project?: string
+  /** ID of the image that the container was created from. */
+  readonly image: string
+  /** The image as it was named when the container was created, e.g. `postgres:16`. */
+  readonly imageName: string
+  readonly status: string
+  readonly health?: string
+  readonly exitCode: number
+  /** True if Docker restarts the container after it has ended. */
+  readonly restarts: boolean
+  /** e.g. `on-failure` */
+  readonly restartPolicy?: string
+  /** True for a one-shot container that has exited with 0. See `finishedJobs`. */
+  readonly isFinishedJob?: boolean
+  /** True if Docker deletes the container when it exits (`--rm`). */
+  readonly isAutoRemoved?: boolean
+  /** Time of the last start. It tells whether the container was restarted. */
+  readonly startedAt: string
+  readonly mounts: readonly Mount[]
+  /** The labels that were set when the container was created, without those inherited from its image. */
+  readonly labels: Readonly<Record<string, string>>
+}
+
+/** What the container of a Compose service has mounted. */
+export interface ServiceMount {
+  readonly service: string
+  readonly destination: string
+  /** A path on the host, or the name of a volume. */
+  readonly source: string
+}
+
+export function serviceMounts(containers: readonly Container[]): ServiceMount[] {
+  return containers.flatMap(({mounts, service}) =>
+    mounts.flatMap(({destination, source, type, volume}) =>
+      service === undefined || (type !== 'bind' && type !== 'volume')
+        ? []
+        : {service, destination: posix.resolve('/', destination), source: volume ?? posix.resolve('/', source)},
+    ),
+  )
+}
+
+/** The Compose projects of restore tests have names that begin with this. */
+export const TEST_PROJECT = 'homelab-test-'
+
+export interface ContainerProblem {
+  readonly text: string
+  /** Containers in the state `starting` or `restarting` may still begin to work. */
+  readonly state: 'failed' | 'restarting' | 'starting'
+}
+
+/** Returns the problems of the containers of a project. */
+export function containerProblems(
+  services: readonly ComposeService[],
+  containers: readonly Container[],
+): ContainerProblem[] {
+  if (containers.length === 0) return [{text: 'the project is down: it has no containers', state: 'failed'}]
+  const problems = services.flatMap((service): ContainerProblem[] => {
+    const own = containers.filter((container) => container.service === service.name)
+    if (own.length === 0) return service.isOptional ? [] : [{text: `${service.name} has no container`, state: 'failed'}]
+    return own.flatMap((container) => problemOf(service, container) ?? [])
+  })
+  const hasExited = problems.length === 0 && containers.every(({status}) => status === 'exited')
+  return hasExited ? [{text: 'the project is down: all of its containers have exited', state: 'failed'}] : problems
+}
+
+/** Returns the problems of containers that no Compose file describes. Each of them is expected to run, unless it is a job. */
+export function problemsWithoutProject(containers: readonly Container[]): ContainerProblem[] {
+  return containerProblems(
+    containers.map(({name}) => ({name, isJob: false, isOptional: false, binds: [], volumes: []})),
+    containers.map((container) => ({...container, service: container.name})),
+  )
+}
+
+function problemOf({isJob, isOptional, name}: ComposeService, container: Container): ContainerProblem | undefined {
+  const {exitCode, health, restarts, status} = container
+  switch (status) {
+    case 'running': {
+      if (health === 'unhealthy') return {text: `${name} is unhealthy`, state: 'failed'}
+      return health === 'starting' ? {text: `${name} is still starting`, state: 'starting'} : undefined
+    }
+
+    case 'created': {
+      return {text: `${name} was not started`, state: 'failed'}
+    }
+
+    case 'restarting': {
+      return {text: `${name} ends again and again, with exit code ${exitCode}`, state: 'restarting'}
+    }
+
+    case 'exited': {
+      if ((isJob || isOptional || container.isFinishedJob === true) && exitCode === 0) return undefined
+      return {text: `${name} has ended with exit code ${exitCode}`, state: restarts ? 'restarting' : 'failed'}
+    }
+
+    default: {
+      return {text: `${name} is ${status}`, state: 'failed'}
+    }
+  }
+}
+
+/** Returns a local name for the newest image that was pulled under a name. */
+export function newImageMark(image: string): string {
+  const at = image.lastIndexOf('/') + 1
+  // The colon of a port is replaced, because it would end the name of the image.
+  return `homelab-new/${image.slice(0, at).toLowerCase().replaceAll(':', '__')}${image.slice(at)}`
+}
+
+/** Returns the local name for the images that a service used before its updates. The id of the run is their tag. */
+export function keptImages(service: string): string {
+  return `homelab-kept/${nameComponent(service)}`
+}
+
+/** Returns the local name for the images that wait for `min_age`. Their IDs are their tags. */
+export function waitingImages(service: string): string {
+  return `homelab-waiting/${nameComponent(service)}`
+}
+
+export function keptImageMark(service: string, container: string, run: string): string {
+  return `${keptImages(service)}/${nameComponent(container)}:${run}`
+}
+
+/** Replaces characters that are valid in names of services, but not in those of images. */
+function nameComponent(name: string): string {
+  return /^[a-z\d]+(?:(?:[._]|__|-+)[a-z\d]+)*$/.test(name)
+    ? name
+    : `x--${Array.from(new TextEncoder().encode(name), (byte) => byte.toString(16)).join('')}`
+}
+
+/** Folders whose contents belong to the system. `/var/run` is a link to `/run`. */
+const SYSTEM_FOLDERS = ['/dev', '/proc', '/run', '/sys', '/var/run', '/lib/modules', '/usr/lib/modules']
+/** Paths that containers mount to monitor the host, or to use its time zone. */
+const SYSTEM_PATHS = [
+  '/',
+  '/etc/localtime',
+  '/etc/timezone',
+  '/var/lib/docker',
+  '/var/lib/docker/containers',
+  '/var/lib/docker/volumes',
+]
+
+/** True if a mounted path belongs to the host system, and contains no data of the container. */
+export function isSystemPath(path: string): boolean {
+  // Desktops mount USB disks there.
+  if (isWithin(path, '/run/media')) return false
+  return SYSTEM_PATHS.includes(path) || SYSTEM_FOLDERS.some((folder) => isWithin(path, folder))
+}

@@ -1,0 +1,224 @@
+import {posix} from 'node:path'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {query} from '../paths.js'
+import type {Program, Programs, RemoteHost} from '../program.js'
+import {enabledProfiles, mountOverride, servicesOf} from './compose-config.js'
+import {notInstalled, optionsOf, programOf, runConfig} from './compose-command.js'
+import {recall, remember} from './compose-memory.js'
+import {
+  serviceMounts,
+  type ComposeInvocation,
+  type ComposeLocation,
+  type ComposeService,
+  type Container,
+} from './compose-project.js'
+import {inspectContainers, LABEL, listContainers, withFinishedJobs} from './containers.js'
+import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
+
+export interface ComposeProject extends ComposeLocation {
+  readonly name: string
+  readonly folder: string
+  readonly invocation: ComposeInvocation
+  /** `docker compose`, or the older `docker-compose` in Debian 12, with the options of `invocation`. Append a subcommand. */
+  readonly program: Pick<Program, 'args' | 'command'>
+  readonly isOld: boolean
+  readonly services: readonly ComposeService[]
+  /** Files with secrets and settings for containers. */
+  readonly files: readonly string[]
+  /** The output of `docker compose config`. It contains secrets. */
+  readonly rendered?: string
+}
+
+/** A project as its containers describe it, before Compose has read its files. */
+export interface LocatedProject {
+  /** The name is empty if only Compose can tell it. */
+  readonly invocation: ComposeInvocation
+  /** The files and folders of `invocation` that do not exist. */
+  readonly missing: readonly string[]
+  /** All containers of the host, without `isFinishedJob`. */
+  readonly hostContainers: readonly Container[]
+}
+
+/** Prints whether Docker is installed, the type of a path, and its real path. The name of a file is kept if it is a link. */
+const LOCATE = `
+if command -v docker >/dev/null; then printf 'docker\\0'; else printf '\\0'; fi
+if [ -d "$1" ]; then printf 'folder\\0%s\\0' "$(readlink -f -- "$1")"
+elif [ -e "$1" ]; then printf 'file\\0%s\\0' "$(readlink -f -- "\${1%/*}/")/\${1##*/}"; fi`
+
+const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
+
+/**
+ * Reads a project with the options that it was started with: those in the labels of its containers, or those that were last seen
+ * if it has none. The project does not have to run. Fails with `not-found` if its files are gone, with `not-supported` without
+ * Docker or Compose, and with `config-invalid` if several projects were started from `path`.
+ */
+export async function readProject(
+  location: ComposeLocation,
+  programs: Programs,
+): Promise<Result<ComposeProject, Failure>> {
+  const located = await locateProject(location, programs)
+  if (located.isErr()) return err(located.error)
+  return (await renderProject(location, located.value, false, programs)).map(({project}) => project)
+}
+
+/** The first step of `readProject`. It does not run Compose. */
+export async function locateProject(
+  location: ComposeLocation,
+  programs: Programs,
+): Promise<Result<LocatedProject, Failure>> {
+  return safeTry(async function* () {
+    const {host, invocation: given, project} = location
+    const path = given?.folder ?? location.path
+    const [docker, type, realPath = path] = yield* query(LOCATE, ['sh', path], host, programs)
+    const missing = type === undefined ? [path] : []
+    if (docker === '')
+      return type === undefined ? notFound(missing, host) : notInstalled('Docker', 'docker.io docker-compose', host)
+    if (given !== undefined) return ok({invocation: given, missing, hostContainers: []})
+
+    const hostContainers = yield* await inspectContainers([], host, programs)
+    const labeled = yield* labeledInvocations(hostContainers, host, programs)
+    const chosen = yield* choose(labeled, location, realPath)
+    if (chosen !== undefined) return ok({invocation: chosen.invocation, missing: chosen.missing, hostContainers})
+
+    const byPath = type === 'file' ? {folder: posix.dirname(path), files: [path]} : {folder: path, files: []}
+    const byDefault = {name: project ?? '', ...byPath, envFiles: [], profiles: []}
+    const {invocation = byDefault} = recall(location, programs)
+    const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
+    const gone = yield* query(MISSING, ['sh', ...files], host, programs)
+    // The file may have been renamed while the project was down. Mounts that change as a result are noticed before a start.
+    const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
+    return ok(
+      isRenamed
+        ? {invocation: {...invocation, files: []}, missing: [], hostContainers}
+        : {invocation, missing: gone, hostContainers},
+    )
+  })
+}
+
+/** Returns the most recent invocation of the project that a location means. */
+function choose(
+  labeled: readonly LabeledInvocation[],
+  {path, project}: ComposeLocation,
+  realPath: string,
+): Result<LabeledInvocation | undefined, Failure> {
+  const named = labeled.filter(({invocation}) => project === undefined || invocation.name === project)
+  const here = named.filter(({places}) => places.includes(path) || places.includes(realPath))
+  const names = [...new Set(here.map(({invocation}) => invocation.name))].sort()
+  if (names.length > 1) {
+    return fail('config-invalid', `several Compose projects were started from ${path}: ${names.join(', ')}`, {
+      hint: `Add one service for each of them, with its name as project, e.g. project: ${names[0]}`,
+    })
+  }
+
+  // Portainer moves a stack to another folder with each version.
+  return ok(here[0] ?? (project === undefined ? undefined : named.find(({missing}) => missing.length === 0)))
+}
+
+/**
+ * The second step of `readProject`: lets Compose read the files. Also returns the containers with the label of the project.
+ * @param mayReuse true if nothing will be recreated from the result, so that an earlier output of Compose is good enough
+ */
+export async function renderProject(
+  location: ComposeLocation,
+  located: LocatedProject,
+  mayReuse: boolean,
+  programs: Programs,
+): Promise<Result<{project: ComposeProject; containers: Container[]}, Failure>> {
+  return safeTry(async function* () {
+    const {host} = location
+    const {folder, name: knownName} = located.invocation
+    if (located.missing.length > 0) return notFound(located.missing, host)
+    const ids = located.hostContainers.filter(({project}) => project === knownName).map(({id}) => id)
+    const {compose, config, isOld, name, rendered} = yield* runConfig(
+      located.invocation,
+      mayReuse ? ids : [],
+      host,
+      programs,
+    )
+    const containers = yield* await membersOf(name, located, host, programs)
+    const hasStarted = containers.some(({service}) => service !== undefined)
+    const profiles = hasStarted ? enabledProfiles(config, containers) : located.invocation.profiles
+    const invocation = {...located.invocation, name, profiles}
+    if (hasStarted) rememberStart(location, invocation, containers, programs)
+
+    const words = [...compose, ...optionsOf(invocation)]
+    const override = mountOverride(config, invocation)
+    const project = {
+      ...location,
+      name,
+      folder,
+      invocation,
+      isOld,
+      rendered,
+      program: programOf(override === undefined ? words : withOverride(words, override, isOld)),
+      services: servicesOf(config, invocation),
+      files: [config.configs, config.secrets].flatMap((all) =>
+        Object.values(all ?? {}).flatMap((entry) => entry?.file ?? []),
+      ),
+    }
+    return ok({project, containers})
+  })
+}
+
+/** Returns the containers with the label of a project, including siblings, but not those of `docker compose run`. */
+export function membersOf(
+  name: string,
+  {hostContainers}: LocatedProject,
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<Container[], Failure>> {
+  const members = hostContainers.filter(({labels, project}) => project === name && labels[`${LABEL}.oneoff`] !== 'True')
+  return withFinishedJobs(members, host, programs)
+}
+
+function rememberStart(
+  location: ComposeLocation,
+  invocation: ComposeInvocation,
+  containers: readonly Container[],
+  programs: Programs,
+): void {
+  const before = recall(location, programs)
+  // A check may run in the middle of `docker compose down`.
+  const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
+  const kept = before.invocation?.name === invocation.name ? removed : []
+  // Docker lists the mounts of a container in random order.
+  const mounts = [...serviceMounts(containers), ...kept].sort((a, b) =>
+    JSON.stringify(a).localeCompare(JSON.stringify(b)),
+  )
+  remember(location, {invocation, mounts}, programs)
+}
+
+/** Passes one more Compose file on the standard input. The older program does not accept `-` next to other files. */
+function withOverride(words: readonly string[], override: string, isOld: boolean): string[] {
+  return [
+    'sh',
+    '-c',
+    'printf %s "$1" | (shift; exec "$@")',
+    'sh',
+    override,
+    ...words,
+    `--file=${isOld ? '/dev/stdin' : '-'}`,
+  ]
+}
+
+function notFound(paths: readonly string[], host: RemoteHost | undefined): Result<never, Failure> {
+  return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this computer'}`, {
+    hint: 'Set compose to the folder of the project. If its files have moved, start it once with docker compose up -d. If they are lost: homelab autopilot backup restore SERVICE --in-place',
+  })
+}
+
+/** Returns the containers that Compose created for the services of a project, including stopped ones. */
+export async function containersOf(
+  {host, name}: Pick<ComposeProject, 'host' | 'name'>,
+  programs: Programs,
+): Promise<Result<Container[], Failure>> {
+  const labeled = await listContainers(
+    [`label=${LABEL}.project=${name}`, `label=${LABEL}.oneoff=False`],
+    host,
+    programs,
+  )
+  return labeled.map((containers) =>
+    containers.filter(({project, service}) => project === name && service !== undefined),
+  )
+}

@@ -1,0 +1,183 @@
+import {posix} from 'node:path'
+import type {ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {isWithin, query} from '../paths.js'
+import type {Programs, RemoteHost} from '../program.js'
+import type {ComposeInvocation, Container} from './compose-project.js'
+import {LABEL} from './containers.js'
+
+/** Keeps the `mountFolder` of a project after the autopilot has recreated its containers. */
+export const MOUNT_FOLDER_LABEL = 'homelab.mount-folder'
+
+/** The files that Compose finds by itself. */
+export const DEFAULT_FILES = ['compose', 'docker-compose'].flatMap((name) =>
+  ['.yaml', '.yml', '.override.yaml', '.override.yml'].map((suffix) => `${name}${suffix}`),
+)
+const STANDARD_INPUT = ['-', '/dev/stdin']
+
+/** Limits the work that a label can cause. */
+const MAX_FILES = 50
+const MAX_COMMAS_IN_PATH = 3
+
+/** Prints a record for each path: the real path of a folder, `file` for a file, and otherwise nothing. */
+const PROBE = `for path; do
+  if [ -f "$path" ]; then printf file; elif cd -P -- "$path" 2>/dev/null; then printf %s "$PWD"; fi
+  printf '\\0'
+done`
+
+/** How Compose was called when it created a container. */
+export interface LabeledInvocation {
+  /** Labels do not record profiles, so there are none. */
+  readonly invocation: ComposeInvocation
+  /** The files in the labels that do not exist. */
+  readonly missing: readonly string[]
+  /** The folders and files that the `compose` setting may name to mean this project. */
+  readonly places: readonly string[]
+}
+
+/** The results of `PROBE`, by path. */
+type Probe = (path: string) => string
+
+/**
+ * Returns the invocations in the labels of containers, the most recent one first. A project has several if Compose was called with
+ * other options later, because it recreates only the containers that have changed.
+ * @param containers all containers of the host, the newest one first
+ */
+export function labeledInvocations(
+  containers: readonly Container[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<LabeledInvocation[], Failure> {
+  const read = (probe: Probe): LabeledInvocation[] =>
+    containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
+  // In a first pass nothing exists, so it asks for every possible path. One command on the host then answers all questions.
+  const asked = new Set<string>()
+  read((path) => {
+    asked.add(path)
+    return ''
+  })
+  const paths = [...asked]
+  return query(PROBE, ['sh', ...paths], host, programs).map((records) => {
+    const answers = new Map(paths.map((path, index) => [path, records[index]]))
+    return read((path) => answers.get(path) ?? '')
+  })
+}
+
+function invocationOf(container: Container, all: readonly Container[], probe: Probe): LabeledInvocation | undefined {
+  const {labels, project: name, service} = container
+  const workingDir = labels[`${LABEL}.project.working_dir`] ?? ''
+  if (name === undefined || service === undefined || !/^\/\P{Cc}*$/u.test(workingDir)) return undefined
+  const labelFolder = posix.resolve(workingDir)
+  const fileList = splitList(labels[`${LABEL}.project.config_files`]).filter((file) => !STANDARD_INPUT.includes(file))
+  const envList = splitList(labels[`${LABEL}.project.environment_file`])
+  const callers = namesAt(fileList, 0).map((file) => callerFolder(labelFolder, file))
+  const bases = [...callers.filter((folder) => folder !== labelFolder), labelFolder]
+
+  const readFrom = (toHost: (path: string) => string): LabeledInvocation => {
+    const folder = toHost(labelFolder)
+    const isFile = (path: string): boolean => probe(path) === 'file'
+    const locate = (file: string): string[] => bases.map((base) => toHost(posix.resolve(base, file)))
+    const defaults = DEFAULT_FILES.map((file) => posix.join(folder, file))
+    const hasDefault = defaults.filter((file) => isFile(file)).length > 0
+
+    const labeled = resolveList(fileList, locate, isFile)
+    // Files with default names are renamed and deleted without a thought, e.g. docker-compose.yml to compose.yaml.
+    const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
+    const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
+    // Compose may name the default file even if there is none, and Portainer does not always name its stack.env.
+    const envFiles = resolveList(envList, locate, isFile).filter((file) => file !== `${folder}/.env` || isFile(file))
+    if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0)
+      envFiles.push(`${folder}/stack.env`)
+
+    const ownLabel = labels[MOUNT_FOLDER_LABEL]
+    const mountFolder = ownLabel?.startsWith('/') === true ? posix.resolve(ownLabel) : labelFolder
+    const folders = [folder, mountFolder, ...labeled.slice(0, 1).map((file) => posix.dirname(file))]
+    const realFiles = labeled.map((file) => posix.join(probe(posix.dirname(file)), posix.basename(file)))
+    return {
+      invocation: {name, folder, files, envFiles, profiles: [], ...(mountFolder !== folder && {mountFolder})},
+      missing: [
+        ...(files.length === 0 ? defaults.slice(0, 1) : []),
+        ...[...files, ...envFiles].filter((file) => !isFile(file)),
+      ],
+      places: [...folders, ...folders.map((path) => probe(path)), ...labeled, ...realFiles],
+    }
+  }
+
+  const onHost = readFrom((path) => path)
+  const inManagers = all
+    .filter((other) => isManager(other))
+    .map((manager) => readFrom((path) => hostPathOf(path, manager)))
+  return [onHost, ...inManagers].find(({missing}) => missing.length === 0) ?? onHost
+}
+
+/** Returns the Compose file and the override file that Compose would find in a folder. */
+function defaultFiles(folder: string, isFile: (path: string) => boolean): string[] {
+  const existing = DEFAULT_FILES.filter((name) => isFile(posix.join(folder, name)))
+  const main = existing.find((name) => !name.includes('.override.'))
+  const override = existing.find((name) => name.includes('.override.'))
+  return main === undefined ? [] : [main, override ?? []].flat().map((name) => posix.join(folder, name))
+}
+
+/**
+ * True for a container such as Portainer, which runs Compose on paths of its own. Any other container could offer a Compose file
+ * at the same path, and the autopilot would start that file as root.
+ */
+function isManager({imageName, mounts}: Container): boolean {
+  const hasSocket = mounts.some(({destination, source}) =>
+    [source, destination].some((path) => /\/docker\.sock$/.test(path)),
+  )
+  return hasSocket || /(?:^|\/)portainer(?:-[ce]e)?(?:[:@]|$)/.test(imageName)
+}
+
+/** Translates a path inside a container into the path on the host. */
+function hostPathOf(path: string, {mounts}: Container): string {
+  const [closest] = mounts
+    .filter(({destination, source}) => source.startsWith('/') && isWithin(path, destination))
+    .sort((a, b) => b.destination.length - a.destination.length)
+  return closest === undefined ? path : posix.join(closest.source, path.slice(closest.destination.length))
+}
+
+/**
+ * Compose 1 records paths as they were typed. The project folder is the one with the first file, which tells where they were typed.
+ * For each `..`, any subfolder will do.
+ */
+function callerFolder(folder: string, firstFile: string): string {
+  const steps = posix.dirname(firstFile).split('/')
+  const ups = steps.filter((step) => step === '..')
+  const downs = steps.filter((step) => step !== '..' && step !== '.')
+  if (firstFile.startsWith('/') || !`/${folder}`.endsWith(downs.map((step) => `/${step}`).join(''))) return folder
+  return posix.resolve(folder, ...downs.map(() => '..'), ...ups.map(() => '_'))
+}
+
+function splitList(label = ''): string[] {
+  return label === '' ? [] : label.replaceAll(/\p{Cc}/gu, '?').split(',', MAX_FILES)
+}
+
+/**
+ * Returns the files in a list that was split at commas. Compose does not escape the commas in paths, so neighboring entries are
+ * joined again if that gives an existing file.
+ * @param locate returns the possible paths for a name
+ */
+function resolveList(
+  entries: readonly string[],
+  locate: (name: string) => readonly string[],
+  isFile: (path: string) => boolean,
+): string[] {
+  const files: string[] = []
+  for (let start = 0; start < entries.length;) {
+    const choices = namesAt(entries, start).flatMap((name, index) =>
+      locate(name).map((path) => ({path, length: index + 1})),
+    )
+    const {length, path} = choices.find((choice) => isFile(choice.path)) ?? choices[0]!
+    files.push(path)
+    start += length
+  }
+
+  return files
+}
+
+/** Returns the names that may begin at an entry of a list, the shortest one first. */
+function namesAt(entries: readonly string[], start: number): string[] {
+  const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)
+  return following.map((_, index) => following.slice(0, index + 1).join(','))
+}

@@ -1,0 +1,51 @@
+import {okAsync, ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Programs, RemoteHost} from '../program.js'
+import type {Container} from './compose-project.js'
+
+/** A container that ran for longer is a server, which may have been ended by a reboot. */
+const MAX_JOB_SECONDS = 3600
+
+/** Prints the IDs of the containers that show no sign of being a server. */
+const ONE_SHOTS = `root=$(docker info --format '{{.DockerRootDir}}') || exit
+field() { docker container inspect --format "$1" "$id"; }
+was_stopped() {
+  # The API does not return this flag. Without root only the events remain, of which Docker keeps 256.
+  file=$root/containers/$id/config.v2.json
+  if [ -r "$file" ]; then
+    grep -q '"HasBeenManuallyStopped":true' "$file"
+  else
+    [ -n "$(docker events --since "$started" --until 0s --filter "container=$id" --filter event=kill)" ]
+  fi
+}
+runs_server_of_image() {
+  command='{{json .Config.Entrypoint}}{{json .Config.Cmd}}'
+  default=$(docker image inspect --format "{{if .Config.ExposedPorts}}$command{{end}}" "$(field '{{.Image}}')" 2>/dev/null)
+  [ "$default" = "$(field "$command")" ]
+}
+for id; do
+  started=$(field '{{.State.StartedAt}}') || exit
+  finished=$(field '{{.State.FinishedAt}}') || exit
+  seconds=$(($(date -d "$finished" +%s || echo 0) - $(date -d "$started" +%s || echo 0)))
+  if [ "$seconds" -gt ${MAX_JOB_SECONDS} ] || was_stopped || runs_server_of_image; then continue; fi
+  field '{{if not .HostConfig.PortBindings}}{{.Id}}{{end}}'
+done`
+
+/**
+ * Returns the IDs of the containers that have finished a job. A server exits with 0 as well when it is stopped, so the exit code
+ * is not enough: the container must have ended by itself within an hour, publish no port, and not run the default command of an
+ * image that exposes one.
+ */
+export function finishedJobs(
+  containers: readonly Container[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<readonly string[], Failure> {
+  const ids = containers
+    .filter(({exitCode, status}) => status === 'exited' && exitCode === 0)
+    .filter(({restartPolicy, restarts}) => !restarts || restartPolicy === 'on-failure')
+    .map(({id}) => id)
+  if (ids.length === 0) return okAsync([])
+  return new ResultAsync(programs.run({command: 'sh', args: ['-c', ONE_SHOTS, 'sh', ...ids], host})).map(trimmedLines)
+}

@@ -1,0 +1,69 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Programs} from '../program.js'
+import {readApplication, type Application, type DockerService} from './application.js'
+import {recall, remember} from './compose-memory.js'
+import type {Container} from './compose-project.js'
+import {checkMounts} from './drift.js'
+
+const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'running'].includes(status)
+
+/** Stops all containers of a Docker service, including siblings. */
+export function stopApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const application = yield* await readApplication(service, programs)
+    const {containers, host, project} = application
+    const running = containers.filter((container) => isRunning(container))
+    if (running.length === 0) return ok()
+    if (project !== undefined) {
+      remember(project, {stopped: running.map(({name}) => name)}, programs)
+      // Compose stops the services in the order of their dependencies.
+      yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
+    }
+
+    // The newest container comes first, which is usually the one that depends on the others.
+    for (const container of running) yield* docker('stop', container, application, programs)
+    return ok()
+  })
+}
+
+/**
+ * Starts a Docker service as it last ran. Existing containers are never recreated. Fails with `conflict` if a new container would
+ * not get the data that its predecessor had.
+ */
+export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const application = yield* await readApplication(service, programs)
+    const {containers, host, project} = application
+    const {mounts = [], stopped = []} = project === undefined ? {} : recall(project, programs)
+    if (project !== undefined) {
+      const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
+      yield* checkMounts(project, removed)
+      const args = [...project.program.args, 'up', '--detach', '--no-recreate']
+      yield* await programs.run({...project.program, args, host})
+    }
+
+    // A stopped sibling without a restart policy may be a job that must not run twice, such as a restore of Nextcloud AIO.
+    const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
+      if (stopped.includes(name) || service.container !== undefined) return true
+      return own === undefined ? restarts : project === undefined && isFinishedJob !== true
+    }
+    for (const container of containers.toReversed()) {
+      if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
+    }
+
+    if (project !== undefined) remember(project, {stopped: []}, programs)
+    return ok()
+  })
+}
+
+function docker(
+  change: 'start' | 'stop',
+  {id, isAutoRemoved}: Container,
+  {host}: Application,
+  programs: Programs,
+): ResultAsync<string, Failure> {
+  // A container that was started with --rm may be gone by now.
+  const accepted = isAutoRemoved === true ? [0, 1] : [0]
+  return new ResultAsync(programs.run({command: 'docker', args: [change, id], host}, {accepted}))
+}

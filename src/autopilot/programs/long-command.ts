@@ -1,0 +1,14 @@
+import {shellLine} from '../../domain/text/shell-words.js'
+import type {Program, Programs, Running} from './program.js'
+
+/** ssh passes a command as one argument, which Linux limits to 128 KiB. */
+const MAX_REMOTE_COMMAND_BYTES = 100_000
+
+/** Starts a program that needs no input. Even on another host, it may have thousands of arguments. */
+export function startWithoutInput(program: Program, programs: Programs): Running {
+  const line = shellLine([program.command, ...program.args])
+  const isTooLong = program.host !== undefined && Buffer.byteLength(line) > MAX_REMOTE_COMMAND_BYTES
+  const running = programs.start(isTooLong ? {...program, command: 'sh', args: []} : program)
+  running.process.stdin.end(isTooLong ? `exec ${line}\n` : undefined)
+  return running
+}

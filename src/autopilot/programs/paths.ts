@@ -1,0 +1,32 @@
+import {ResultAsync} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import type {Programs, RemoteHost} from './program.js'
+
+/**
+ * Runs a shell script on a host, and returns the records that it prints. A NUL ends each record, because file names may contain
+ * line breaks. The first argument is `$0`.
+ */
+export function query(
+  script: string,
+  args: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<string[], Failure> {
+  const printed = new ResultAsync(programs.run({command: 'sh', args: ['-c', script, ...args], host}))
+  return printed.map((text) => text.split('\0').slice(0, -1))
+}
+
+/** Returns the records that begin with a tag and a space, without both. */
+export function tagged(records: readonly string[], tag: string): string[] {
+  return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
+}
+
+/** Removes paths that are inside other ones. */
+export function outermost(paths: readonly string[]): string[] {
+  const all = [...new Set(paths)]
+  return all.filter((path) => !all.some((other) => other !== path && isWithin(path, other)))
+}
+
+export function isWithin(path: string, folder: string): boolean {
+  return path.startsWith(folder) && (path.length === folder.length || folder === '/' || path[folder.length] === '/')
+}

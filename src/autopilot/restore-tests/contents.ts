@@ -1,0 +1,66 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {METADATA_FOLDER} from '../catalog/metadata.js'
+import type {Async} from '../catalog/payload.js'
+import {testDatabases} from '../databases/restore.js'
+import type {Programs} from '../programs/program.js'
+import {currentRecord} from '../sources/docker/describe.js'
+import {obtainImage} from '../sources/docker/images.js'
+import {readRecord, type ApplicationRecord} from '../sources/docker/record.js'
+import {tryFiles} from '../sources/unpack.js'
+import type {TestFolders} from './mounts.js'
+import {tryProject, type ProjectResult} from './project.js'
+import {recordedServices} from './recorded-services.js'
+import type {Tested, Trial} from './trial.js'
+
+/** Checks the databases in a restored backup, and starts the containers of a Docker service on them. Fails with `check-failed`. */
+export function testContents(trial: Trial, {root, scratch}: Omit<TestFolders, 'databases'>): Async<Tested> {
+  const {autopilot, healthChecks, service, signal, warn} = trial
+  const {programs, timing: clock} = autopilot
+  return safeTry(async function* () {
+    const dumps = path.join(scratch, 'databases')
+    yield* tryFiles(`create ${dumps}`, () => fs.mkdirSync(dumps, {recursive: true}))
+    const record = service.type === 'docker' ? yield* applicationOf(trial, root) : undefined
+    const images = await localImages(typeof record === 'object' ? record : undefined, programs)
+    const databases = yield* testDatabases(root, dumps, {imageOf: (id) => images.get(id) ?? id}, programs)
+    for (const warning of databases.warnings) warn(warning)
+
+    let project: ProjectResult = {passed: []}
+    if (typeof record === 'string') project = {notStarted: record}
+    else if (record !== undefined) {
+      const checks = service.restoreTest?.checks ?? healthChecks
+      const folders = {root, scratch, databases: databases.directories}
+      const context = {checks, clock, programs, signal, warn}
+      project = yield* tryProject(service.name, recordedServices(record), folders, context)
+    }
+
+    if ('notStarted' in project) warn(`its containers were not started: ${project.notStarted}`)
+    const checks = [...databases.passed, ...('passed' in project ? project.passed : [])]
+    const isPartial = databases.warnings.length > 0 || 'notStarted' in project
+    return ok({checks, ...(isPartial && {partial: true as const})})
+  })
+}
+
+/**
+ * Returns the application that a backup has recorded. For an older backup without a record, the original is described instead,
+ * because Compose must not read restored files on this machine. Returns the reason if that is not possible either.
+ */
+function applicationOf({autopilot: {programs}, service}: Trial, root: string): Async<ApplicationRecord | string> {
+  return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {
+    if (record !== undefined) return okAsync(record)
+    return currentRecord(service, programs).orElse(({message}) =>
+      ok(`the backup does not describe them, and the original cannot be read: ${message}`),
+    )
+  })
+}
+
+/** Maps the recorded image IDs to those on this machine. An image that is not available is reported by the step that needs it. */
+async function localImages(record: ApplicationRecord | undefined, programs: Programs): Promise<Map<string, string>> {
+  const images = new Map<string, string>()
+  for (const {image} of record?.containers ?? []) {
+    if (!images.has(image.id)) images.set(image.id, await obtainImage(image, undefined, programs).unwrapOr(image.id))
+  }
+
+  return images
+}

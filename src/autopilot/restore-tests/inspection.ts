@@ -1,0 +1,62 @@
+import * as z from 'zod/mini'
+import {fieldsOf, isDefaultCapability, isRestriction, listOf} from './isolated-project.js'
+
+export const createdSchema = z.object({
+  Id: z.string(),
+  Name: z.string(),
+  HostConfig: z.record(z.string(), z.unknown()),
+  Mounts: z.nullish(
+    z.array(z.object({Type: z.string(), Name: z.optional(z.string()), Source: z.optional(z.string())})),
+  ),
+})
+export type Created = z.infer<typeof createdSchema>
+
+/** The fields of `HostConfig` that give a container access to its host unless they are empty. */
+const MUST_BE_EMPTY = [
+  'CgroupParent',
+  'DeviceCgroupRules',
+  'DeviceRequests',
+  'Devices',
+  'Links',
+  'PidMode',
+  'PortBindings',
+  'Privileged',
+  'PublishAllPorts',
+  'Sysctls',
+  'UTSMode',
+  'UsernsMode',
+  'VolumesFrom',
+]
+const PRIVATE_IPC: readonly unknown[] = ['', 'none', 'private', 'shareable']
+
+/**
+ * Returns how one of the created containers could reach this machine, or undefined if none can. It judges what Docker has
+ * recorded, so it does not depend on how a version of Compose reads its file.
+ * @param sources the paths that may be mounted
+ */
+export function breachOf(containers: readonly Created[], sources: ReadonlySet<string>): string | undefined {
+  const members = containers.flatMap(({Id, Name}) => [`container:${Id}`, `container:${Name.slice(1)}`])
+  const networks: readonly unknown[] = ['none', ...members]
+  for (const {HostConfig: host, Mounts, Name} of containers) {
+    // A volume with a random name is new and empty. Docker creates one for each `VOLUME` of the image.
+    const mount = Mounts?.find(({Name: volume = '', Source = '', Type}) =>
+      Type === 'volume' ? !/^[\da-f]{64}$/.test(volume) : Type !== 'tmpfs' && !sources.has(Source),
+    )
+    if (mount !== undefined) return `${Name.slice(1)} would mount ${mount.Source}`
+    const field = [
+      ...MUST_BE_EMPTY.filter((key) => !isEmpty(host[key])),
+      !networks.includes(host['NetworkMode']) && 'NetworkMode',
+      !PRIVATE_IPC.includes(host['IpcMode']) && 'IpcMode',
+      !listOf(host['CapAdd']).every((name) => isDefaultCapability(name)) && 'CapAdd',
+      !listOf(host['SecurityOpt']).every((option) => isRestriction(option)) && 'SecurityOpt',
+      fieldsOf(host['LogConfig'])['Type'] !== 'json-file' && 'LogConfig',
+    ].find(Boolean)
+    if (field) return `${Name.slice(1)} would not be isolated (${field})`
+  }
+
+  return undefined
+}
+
+function isEmpty(value: unknown): boolean {
+  return typeof value === 'object' ? Object.keys(fieldsOf(value)).length === 0 : !value
+}

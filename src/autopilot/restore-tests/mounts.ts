@@ -1,0 +1,95 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry} from 'neverthrow'
+import type {Async} from '../catalog/payload.js'
+import {isWithin} from '../programs/paths.js'
+import type {Programs} from '../programs/program.js'
+import {tryFiles} from '../sources/unpack.js'
+import type {TestMount} from './isolated-project.js'
+import type {RecordedService} from './recorded-services.js'
+
+/** The folders of a test. Their paths contain no symbolic links. */
+export interface TestFolders {
+  /** The restored files. */
+  readonly root: string
+  /** For everything that the test adds. It is on the filesystem of `root`. */
+  readonly scratch: string
+  /** For each data directory of the original: the directory that was created from its dump. */
+  readonly databases: ReadonlyMap<string, string>
+}
+
+/** Mounts that containers work without. */
+export const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone']
+
+/**
+ * Returns the mounts of each service, with sources in the folders of the test. A path that the backup does not have as a plain
+ * file or directory is left out with a warning. Fails with `task-failed` if the scratch folder cannot be written.
+ */
+export function prepareMounts(
+  services: readonly RecordedService[],
+  folders: TestFolders,
+  programs: Programs,
+  warn: (text: string) => void,
+): Async<TestMount[][]> {
+  return safeTry(async function* () {
+    const folder = yield* tryFiles('create a folder', () => fs.mkdtempSync(path.join(folders.scratch, 'mounts-')))
+    const mounts = yield* tryFiles('prepare the mounts', () =>
+      services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
+    )
+
+    // Docker resolves a source at every start. A container that can write to its parent could replace it with a link to the host
+    // by then, so such a source is mounted from a tree of hard links that no container can reach from above.
+    const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
+    const copies = new Map<string, string>()
+    for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
+      if (!writable.some((outer) => outer.source !== source && isWithin(source, outer.source))) continue
+      const copy = path.join(folder, `nested-${copies.size}`)
+      yield* await programs.run({command: 'cp', args: ['--archive', '--link', '--', source, copy]})
+      copies.set(source, copy)
+    }
+
+    return ok(mounts.map((own) => own.map((mount) => ({...mount, source: copies.get(mount.source) ?? mount.source}))))
+  })
+}
+
+function restoredMounts(service: RecordedService, folders: TestFolders, warn: (text: string) => void): TestMount[] {
+  const mounts = service.mounts.filter(({source}) => !TIME_ZONE_FILES.includes(source))
+  return mounts.flatMap(({destination, isReadOnly, source}) => {
+    const databases = [...folders.databases]
+    const [original, loaded] = databases.find(([directory]) => isWithin(source, directory)) ?? ['/', folders.root]
+    const restored = path.join(loaded, path.relative(original, source))
+    const below = databases
+      .filter(([directory]) => directory !== source && isWithin(directory, source))
+      .map(([directory, created]) => ({
+        source: created,
+        destination: path.join(destination, path.relative(source, directory)),
+        isReadOnly,
+      }))
+      // Another mount of the container hides that part of this one.
+      .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
+    const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
+    if (found.length === 0) warn(`${service.name} runs without ${source}, which is not in the backup`)
+    return found
+  })
+}
+
+function isBetween(outer: string, middle: string, inner: string): boolean {
+  return middle !== outer && isWithin(middle, outer) && isWithin(inner, middle)
+}
+
+/** True for a file or directory whose path has no symbolic link. The record names real paths, so a link is never needed. */
+function isPlain(file: string): boolean {
+  if (!fs.existsSync(file) || fs.realpathSync(file) !== file) return false
+  const stats = fs.lstatSync(file)
+  return stats.isFile() || stats.isDirectory()
+}
+
+/** Writes the `configs:` that have their content in the Compose file. */
+function inlineFiles({files}: RecordedService, folder: string): TestMount[] {
+  return files.map(({content = '', destination}) => {
+    const source = path.join(fs.mkdtempSync(path.join(folder, 'config-')), 'content')
+    fs.writeFileSync(source, content)
+    fs.chmodSync(source, 0o444)
+    return {source, destination, isReadOnly: true}
+  })
+}

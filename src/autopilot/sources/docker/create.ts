@@ -1,0 +1,151 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Container} from '../../programs/docker/compose-project.js'
+import {LABEL, listContainers} from '../../programs/docker/containers.js'
+import {docker, readDefinitions, type Docker} from './definitions.js'
+import {post} from './engine-api.js'
+import type {HostVolume} from './host.js'
+import {findImage} from './images.js'
+import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
+
+/** Creates the volumes and networks of an application that a host does not have. */
+export function createResources(
+  {networks}: ApplicationRecord,
+  volumes: readonly HostVolume[],
+  daemon: Docker,
+): Async<void> {
+  return safeTry(async function* () {
+    for (const {driver, exists, labels, name, options} of volumes) {
+      const volume = {Name: name, Driver: driver, DriverOpts: options, Labels: labels}
+      if (!exists) yield* post('/volumes/create', volume, `create the volume ${name}`, daemon)
+    }
+
+    const existing = yield* docker(['network', 'ls', '--format', '{{.Name}}'], daemon)
+    for (const {definition, name} of networks.filter((network) => !existing.includes(network.name))) {
+      const create = (overrides: object): Async<void> =>
+        post('/networks/create', {...definition, ...overrides, Name: name}, `create the network ${name}`, daemon)
+      // Docker chooses the subnet of most networks itself, and may have given it to another network on this host.
+      yield* create({}).orElse((failed) => (/overlap/i.test(failed.message) ? create({IPAM: null}) : err(failed)))
+    }
+
+    return ok()
+  })
+}
+
+/** True if a container is part of the recorded application, whether or not it existed at the time of the backup. */
+export function isMember({compose, containers}: ApplicationRecord, {name, project}: Container): boolean {
+  return compose === undefined ? containers.some((recorded) => recorded.name === name) : project === compose.name
+}
+
+/** Returns the containers that an application has on a host now. */
+export function membersOf(record: ApplicationRecord, {host, programs}: Docker): Async<Container[]> {
+  const filters = record.compose === undefined ? [] : [`label=${LABEL}.project=${record.compose.name}`]
+  const listed = new ResultAsync(listContainers(filters, host, programs))
+  return listed.map((containers) => containers.filter((container) => isMember(record, container)))
+}
+
+/**
+ * Makes the stopped containers of an application equal to the recorded ones, without starting them. Compose could not do that: it
+ * would use whatever image a tag names, create new anonymous volumes, and lack the variables of the shell that first ran it.
+ * Returns warnings.
+ * @param images the ID on this host for each recorded image ID
+ */
+export function recreateContainers(
+  record: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+  daemon: Docker,
+): Async<string[]> {
+  return safeTry(async function* () {
+    const warnings: string[] = []
+    let present = yield* membersOf(record, daemon)
+    // Removing a container outdates those that joined its network.
+    for (;;) {
+      const definitions = yield* readDefinitions(present, daemon)
+      const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
+      if (outdated.length === 0) break
+      for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
+      present = present.filter((container) => !outdated.includes(container))
+    }
+
+    for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
+    const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
+    yield* inWorkingOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
+    return ok(warnings)
+  })
+}
+
+function isOutdated(
+  {image, name, service}: Container,
+  definition: Definition,
+  {containers}: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+): boolean {
+  const recorded = containers.find((container) => container.name === name)
+  // Another version of Compose gives the container of a service another name.
+  if (recorded === undefined) return service !== undefined && containers.some((other) => other.service === service)
+  return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
+}
+
+/** Removes a container, but none of its volumes. One from `docker run` is only renamed, because no file describes it. */
+function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
+  if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
+  const aside = `${name}-displaced-${id.slice(0, 12)}`
+  return docker(['update', '--restart=no', id], daemon)
+    .andThen(() => docker(['rename', id, aside], daemon))
+    .map(() => [`the container ${name} differed from the backup, and was renamed. To delete it: docker rm ${aside}`])
+}
+
+/** Moves a tag to an image, so that a later `docker compose up` does not change the version. Digests and IDs cannot be moved. */
+function tag(id: string, name: string, daemon: Docker): Async<unknown> {
+  const isFixed = name.includes('@') || /^(?:sha256:)?[\da-f]{12,64}$/.test(name)
+  return isFixed ? okAsync() : docker(['tag', id, name], daemon)
+}
+
+function create({definition, image, name}: RecordedContainer, imageId: string, daemon: Docker): Async<void> {
+  const {config, endpoints, hostConfig} = definition
+  // Before Docker 25, a new container can have only one network.
+  const mode = hostConfig['NetworkMode'] === 'default' ? 'bridge' : hostConfig['NetworkMode']
+  const first = Object.entries(endpoints).filter(([network]) => network === mode)
+  const others = Object.entries(endpoints).filter(([network]) => network !== mode)
+  return safeTry(async function* () {
+    const named = yield* findImage([image.name], daemon.host, daemon.programs)
+    const container = {
+      ...config,
+      Image: named === imageId ? image.name : imageId,
+      HostConfig: hostConfig,
+      NetworkingConfig: {EndpointsConfig: Object.fromEntries(first)},
+    }
+    yield* post(`/containers/create?name=${name}`, container, `create the container ${name}`, daemon)
+    for (const [network, endpoint] of others) {
+      const path = `/networks/${encodeURIComponent(network)}/connect`
+      yield* post(path, {Container: name, EndpointConfig: endpoint}, `connect ${name} to ${network}`, daemon)
+    }
+
+    return ok()
+  })
+}
+
+/**
+ * Applies a step to each container. A container that uses the network or the volumes of another one fails until that one is ready,
+ * so failed steps are repeated as long as others succeed. Returns the first failure of a container that never succeeded.
+ */
+export function inWorkingOrder<T>(containers: readonly T[], step: (container: T) => Async<unknown>): Async<void> {
+  return safeTry(async function* () {
+    const failures = new Map<T, Failure>()
+    let pending = containers
+    while (pending.length > 0) {
+      const failed: T[] = []
+      for (const container of pending) {
+        const done = await step(container)
+        if (done.isErr()) failed.push(container)
+        if (done.isErr() && !failures.has(container)) failures.set(container, done.error)
+      }
+
+      if (failed.length === pending.length) yield* err(failures.get(failed[0]!)!)
+      pending = failed
+    }
+
+    return ok()
+  })
+}

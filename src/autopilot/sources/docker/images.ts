@@ -1,0 +1,45 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {runDocker} from '../../programs/docker/containers.js'
+import type {Programs, RemoteHost} from '../../programs/program.js'
+import type {RecordedImage} from './record.js'
+
+/** Prints the ID of the first image that exists. Fails if the daemon does not answer, which is different from having none. */
+const FIRST_ID = `for image; do
+  if id=$(docker image inspect --format '{{.Id}}' "$image" 2>/dev/null); then echo "$id"; exit; fi
+done
+docker version >/dev/null`
+
+/** Returns the ID of the first of some images that exists on a host. */
+export function findImage(
+  references: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<string | undefined> {
+  return new ResultAsync(runDocker(FIRST_ID, references, host, programs)).map((text) => text.trim() || undefined)
+}
+
+/**
+ * Makes exactly the recorded image available on a host, and returns its ID there. An image that is missing is pulled by its
+ * digest, never by its tag, which may name another version by now. Fails with `not-found` if that is not possible.
+ */
+export function obtainImage(image: RecordedImage, host: RemoteHost | undefined, programs: Programs): Async<string> {
+  return safeTry(async function* () {
+    // The ID of an image depends on the image store of the host, and its digest does not.
+    const present = yield* findImage([image.id, ...image.digests], host, programs)
+    if (present !== undefined) return ok(present)
+
+    let reason = 'it did not come from a registry'
+    const platform = image.platform === undefined ? [] : [`--platform=${image.platform}`]
+    for (const digest of image.digests) {
+      const pulled = await programs.run({command: 'docker', args: ['pull', '--quiet', ...platform, digest], host})
+      const id = yield* findImage([digest], host, programs)
+      if (id !== undefined) return ok(id)
+      if (pulled.isErr()) reason = pulled.error.message
+    }
+
+    const where = host?.destination ?? 'this machine'
+    return fail('not-found', `the backed-up version of the image ${image.name} is not on ${where}: ${reason}`)
+  })
+}

@@ -1,0 +1,142 @@
+import {posix} from 'node:path'
+import {ResultAsync, ok, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Metadata} from '../../databases/restore.js'
+import {parsed} from '../../programs/docker/containers.js'
+import type {Programs} from '../../programs/program.js'
+
+/** Name of the file in `METADATA_FOLDER` that describes a Docker application. It may contain secrets. */
+export const RECORD_FILE = 'application.json'
+
+const MAX_RECORD_BYTES = 32 * 2 ** 20
+
+/** A link in the backup must not make the autopilot read a file of the host. */
+const PRINT = `if [ -f "$1/$2" ] && [ ! -L "$1" ] && [ ! -L "$1/$2" ]; then cat -- "$1/$2"; fi`
+
+/** True for an absolute path without `..`, `.`, doubled or trailing slashes, and control characters. */
+export function isPlainPath(text: string): boolean {
+  return posix.resolve('/', text) === text && !/\p{Cc}/u.test(text)
+}
+
+const path = z.string().check(z.refine(isPlainPath))
+/** No program can mistake such a name for an option, and it cannot change the path of an API request. */
+const name = z.string().check(z.regex(/^\w[\w.-]*$/))
+const reference = z.string().check(z.regex(/^[\w[][\w.:/@[\]-]*$/))
+const strings = z.record(z.string(), z.string())
+const object = z.record(z.string(), z.unknown())
+
+const imageSchema = z.object({
+  id: z.string().check(z.regex(/^sha256:[\da-f]{64}$/)),
+  /** As the container names it: `postgres:16`. */
+  name: reference,
+  /** `postgres@sha256:…`. Empty if the image came from no registry. */
+  digests: z.array(reference.check(z.regex(/@sha\d+:[\da-f]+$/))),
+  /** `linux/amd64` */
+  platform: z.optional(z.string().check(z.regex(/^\w+(?:\/[\w.]+){1,2}$/))),
+  /** Set if Compose builds the image from the files of the project. */
+  isBuilt: z.optional(z.boolean()),
+})
+
+/** The arguments of the Engine API that create a container. Other containers are referred to by name. */
+const definitionSchema = z.object({
+  config: object,
+  /** Also attaches the anonymous volumes, by their names. */
+  hostConfig: object,
+  /** The endpoint settings, by the name of the network. */
+  endpoints: z.record(z.string(), object),
+})
+
+const containerSchema = z.object({
+  name,
+  /** The Compose service. Absent for siblings and for containers from `docker run`. */
+  service: z.optional(name),
+  image: imageSchema,
+  isRunning: z.boolean(),
+  /** Bind mounts and volumes. `source` is the path on the host, and `destination` the one in the container. */
+  mounts: z.array(z.object({source: path, destination: z.string(), volume: z.optional(name), isReadOnly: z.boolean()})),
+  definition: definitionSchema,
+})
+
+const serviceSchema = z.object({
+  name: z.string().check(z.regex(/^[\w.-]+$/)),
+  /** The service as `docker compose config` prints it, with `$` instead of `$$`. */
+  config: object,
+  /** True if its container runs once and exits. */
+  isJob: z.boolean(),
+  /** Bind mounts, named volumes, and the files of `secrets:` and `configs:`. */
+  mounts: z.array(z.object({source: path, destination: z.string(), isReadOnly: z.boolean()})),
+  tmpfs: z.array(z.string()),
+  /** The other `secrets:` and `configs:`. One that comes from a variable has no `content`. */
+  files: z.array(z.object({destination: z.string(), content: z.optional(z.string())})),
+})
+
+const recordSchema = z.object({
+  version: z.literal(1),
+  /** The `compose` setting of the service. */
+  configured: z.optional(path),
+  /** The `ComposeInvocation`. Absent for `docker run`. */
+  compose: z.optional(
+    z.object({
+      name: z.string().check(z.regex(/^[\w-]+$/)),
+      folder: path,
+      files: z.array(path),
+      envFiles: z.array(path),
+      profiles: z.array(name),
+      mountFolder: z.optional(path),
+    }),
+  ),
+  /** The active services of the Compose project, as its files describe them. */
+  services: z.optional(z.array(serviceSchema)),
+  containers: z.array(containerSchema),
+  /** `path` is where the files of the volume were read. */
+  volumes: z.array(z.object({name, path, driver: reference, options: strings, labels: strings})),
+  /** `definition` is the argument of the Engine API that creates the network. */
+  networks: z.array(z.object({name: z.string(), definition: object})),
+  /** The paths in this record that lead through a symbolic link. The backup stores their files under `realPath`. */
+  links: z.array(z.object({path, realPath: path})),
+})
+
+/** A Docker application as it was when it was backed up. */
+export type ApplicationRecord = z.infer<typeof recordSchema>
+export type RecordedContainer = z.infer<typeof containerSchema>
+export type RenderedService = z.infer<typeof serviceSchema>
+export type RecordedImage = z.infer<typeof imageSchema>
+export type RecordedVolume = ApplicationRecord['volumes'][number]
+export type Definition = z.infer<typeof definitionSchema>
+
+/** Returns JSON with sorted keys, so that equal values give equal bytes. */
+export function sortedJson(value: unknown): string {
+  const sortKeys = (_key: string, field: unknown): unknown =>
+    typeof field === 'object' && field !== null && !Array.isArray(field)
+      ? Object.fromEntries(Object.entries(field).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : field
+  return `${JSON.stringify(value, sortKeys, 2)}\n`
+}
+
+/** Fails with `refused` if the text is not a valid record. The message names the field, but not its value, which may be a secret. */
+export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
+  const checked = recordSchema.safeParse(parsed(text, z.unknown()).unwrapOr(undefined))
+  if (checked.success) return ok(checked.data)
+  const field =
+    checked.error.issues[0]?.path
+      .slice(0, 4)
+      .join('.')
+      .replaceAll(/[^\w.]/g, '?') ?? ''
+  return fail('refused', `${RECORD_FILE} has ${field === '' ? 'no valid content' : `an invalid ${field}`}`, {
+    hint: 'If a newer version made the backup, upgrade homelab. Otherwise restore the files with --to DIR',
+  })
+}
+
+/** Reads the record of a backup. Returns undefined for an older backup that has none. Fails with `refused` if it is invalid. */
+export function readRecord({folder, host}: Metadata, programs: Programs): Async<ApplicationRecord | undefined> {
+  const program = {command: 'sh', args: ['-c', PRINT, 'sh', folder, RECORD_FILE], host}
+  const printed = new ResultAsync(programs.run(program, {mostBytes: MAX_RECORD_BYTES}))
+  return printed.andThen((text) => (text === '' ? ok(undefined) : parseRecord(text)))
+}
+
+/** Returns where the backup stores the files of a path in the record. */
+export function storedPathOf({links}: Pick<ApplicationRecord, 'links'>, source: string): string {
+  return links.find((link) => link.path === source)?.realPath ?? source
+}

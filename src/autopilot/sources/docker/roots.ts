@@ -1,0 +1,201 @@
+import {posix} from 'node:path'
+import {err, ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {isSystemPath} from '../../programs/docker/compose-project.js'
+import {isWithin, outermost} from '../../programs/paths.js'
+import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
+
+/**
+ * A file named `PATH.homelab-restore` allows a restore to replace a path that it would otherwise keep or refuse. The user can create
+ * it. A restore creates it too, so that the next attempt does not keep a path that is only half restored.
+ */
+export const PERMIT = '.homelab-restore'
+
+/** Writing to these folders, or to the hidden files of a home folder, gives control over a host. */
+const SENSITIVE =
+  /^\/(?:etc|usr|boot|s?bin|lib\w*|var\/(?:spool|lib\/(?:docker|containerd|dpkg|systemd)))(?:\/|$)|^\/(?:root|home\/[^/]+)\/\.|\/\.ssh(?:\/|$)/
+/** Folders that hold much more than one application. */
+const BROAD = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
+/** A path in a volume. The groups are the folder with the files of the volume, and its name. */
+export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
+
+/** True for a path that a backup alone must not be able to choose for writing. */
+export function isSensitive(path: string): boolean {
+  // Rootless Docker keeps its volumes in a hidden folder.
+  const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
+  return !isVolume && (SENSITIVE.test(path) || BROAD.test(path) || isSystemPath(path))
+}
+
+/** The place on the host that a path of the backup would be restored to. */
+export interface Target {
+  /** Has no symbolic links. */
+  readonly path: string
+  readonly content: 'file' | 'files' | 'nothing'
+  readonly hasPermit: boolean
+  /** Name of the volume, if Docker mounts it only while a container uses it. */
+  readonly detachedVolume?: string | undefined
+}
+
+/** A container of another application. */
+export interface Neighbor {
+  readonly name: string
+  readonly isRunning: boolean
+  /** Its mounts and Compose files, without symbolic links. */
+  readonly paths: readonly {readonly path: string; readonly isReadOnly: boolean}[]
+}
+
+/** What a restore finds on the host. */
+export interface HostState {
+  /** By the path in the backup. Covers `candidatePaths`. */
+  readonly targets: ReadonlyMap<string, Target>
+  readonly neighbors: readonly Neighbor[]
+  /** The paths that belong to the application according to the config file and the host, not according to the backup. */
+  readonly trusted: readonly string[]
+  /** The absolute paths in the `exclude` setting of the service. */
+  readonly exclude: readonly string[]
+}
+
+export interface Roots {
+  /** The paths to replace: each one as the backup names it, and where it is on the host. */
+  readonly roots: ReadonlyMap<string, string>
+  /** The paths of the backup that stay as they are, except for the roots inside them. */
+  readonly kept: readonly string[]
+  /** The paths on the host that need a `PERMIT` until the restore is complete. */
+  readonly permits: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/** Returns the paths in a backup that hold the application's own data: its folder, and the mounts that it can write to. */
+function ownPaths(record: ApplicationRecord): string[] {
+  const {compose, containers, services = [], volumes} = record
+  const idle = services.filter(({name}) => !containers.some(({service}) => service === name))
+  const mounts = [...containers, ...idle].flatMap((user) => user.mounts)
+  const ownVolumes = volumes.filter(({labels}) => compose && labels['com.docker.compose.project'] === compose.name)
+  const paths = [
+    ...(compose === undefined ? [] : [compose.folder, compose.mountFolder ?? compose.folder]),
+    ...mounts.filter(({isReadOnly}) => !isReadOnly).map(({source}) => source),
+    ...ownVolumes.filter(({options}) => options['device'] === undefined).map(({path}) => path),
+  ]
+  return paths.map((path) => storedPathOf(record, path)).filter((path) => !isSystemPath(path))
+}
+
+/** Returns the stored paths and the application's own paths inside them. Each of them may become a root. */
+export function candidatePaths(record: ApplicationRecord, storedPaths: readonly string[]): string[] {
+  const inner = ownPaths(record).filter((path) => storedPaths.some((stored) => isWithin(path, stored)))
+  return [...new Set([...storedPaths, ...inner])]
+}
+
+/**
+ * Decides which paths of a backup a restore in place replaces. The application's own data is always replaced. A folder that it
+ * only reads, such as a media library, is restored only if it is missing or empty. Fails with `refused`.
+ * @param storedPaths the outermost paths of the backup
+ */
+export function chooseRoots(
+  service: string,
+  record: ApplicationRecord,
+  storedPaths: readonly string[],
+  state: HostState,
+): Result<Roots, Failure> {
+  const own = ownPaths(record)
+  const targetOf = (stored: string): Target => state.targets.get(stored)!
+  const isOwn = (stored: string): boolean => own.some((path) => isWithin(stored, path))
+  const isExcluded = (stored: string): boolean =>
+    state.exclude.some((pattern) => isWithin(stored, pattern) || isWithin(targetOf(stored).path, pattern))
+  const folder = record.compose && storedPathOf(record, record.compose.folder)
+  const projectFolder = folder && (state.targets.get(folder)?.path ?? folder)
+
+  function isReplaced(stored: string): boolean {
+    const {content, detachedVolume, hasPermit, path} = targetOf(stored)
+    if (isExcluded(stored)) return false
+    if (isOwn(stored) || hasPermit) return true
+    if (detachedVolume !== undefined || content === 'files') return false
+    // A single file is a setting of the application, unless it belongs to the host or to other applications as well.
+    const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
+    return content === 'nothing' || !(isShared || isSensitive(path))
+  }
+
+  const kept = storedPaths.filter((stored) => !isReplaced(stored))
+  const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
+  const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
+  // A shared folder inside a root is safe if it is excluded.
+  const neighbors = state.neighbors.map((neighbor) => ({
+    ...neighbor,
+    paths: neighbor.paths.filter(({path}) => !state.exclude.some((pattern) => isWithin(path, pattern))),
+  }))
+  const warnings = kept.map((stored) =>
+    isExcluded(stored)
+      ? `${stored} is left as it is, because it is excluded`
+      : `${stored} is left as it is, because ${service} only reads it. To restore it too: ${restoreCommand(service, stored)}`,
+  )
+  for (const stored of chosen) {
+    const target = targetOf(stored)
+    const users = usersOf(target.path, neighbors, projectFolder)
+    const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, users))
+    if (checked.isErr()) return err(checked.error)
+    if (users.length > 0) warnings.push(`the restore replaces ${target.path}, which is also used by ${namesOf(users)}`)
+  }
+
+  const paths = chosen.map((stored) => targetOf(stored).path)
+  if (outermost(paths).length < paths.length) {
+    return fail('refused', `symbolic links lead several paths of ${service} to the same folder`, {
+      hint: `Check these paths, or restore with --to DIR: ${chosen.join(', ')}`,
+    })
+  }
+
+  return ok({
+    roots: new Map(chosen.map((stored) => [stored, targetOf(stored).path])),
+    kept,
+    permits: paths.filter((path, index) => !isOwn(chosen[index]!) || isSensitive(path)),
+    warnings,
+  })
+}
+
+/** Fails with `refused` if a restore must not write to a path, or could not. */
+export function checkTarget(
+  service: string,
+  {detachedVolume, hasPermit, path}: Target,
+  {trusted}: Pick<HostState, 'trusted'>,
+): Result<void, Failure> {
+  if (!isPlainPath(path) || path === '/' || path.includes(PERMIT))
+    return fail('refused', `the backup of ${service} would replace ${path}`, {hint: 'Restore it with --to DIR'})
+  if (detachedVolume !== undefined) {
+    return fail('refused', `cannot restore the volume ${detachedVolume}: Docker mounts it only while it is in use`, {
+      hint: `To restore everything else, add ${path} to the exclude setting of ${service} for this restore. To get the files of the volume, use --to DIR`,
+    })
+  }
+
+  if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
+  const allow = `mkdir -p ${shellWord(posix.dirname(path))} && touch ${shellWord(path + PERMIT)}`
+  return fail('refused', `the backup would write to ${path}, a system path that ${service} does not use now`, {
+    hint: `If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to exclude`,
+  })
+}
+
+function checkWriters(service: string, path: string, users: readonly Neighbor[]): Result<void, Failure> {
+  const writers = users.filter(({isRunning, paths}) => isRunning && paths.some(({isReadOnly}) => !isReadOnly))
+  if (writers.length === 0) return ok()
+  const stop = shellLine(['docker', 'stop', ...writers.map(({name}) => name)])
+  return fail('refused', `cannot replace ${path}: other running containers write to it (${namesOf(writers)})`, {
+    hint: `To roll it back for them too, first run: ${stop}. To leave it as it is, add the shared path to the exclude setting of ${service}`,
+  })
+}
+
+/** Returns the other containers that use a root, each with only the paths that overlap it. */
+function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
+  // Portainer, Dockge and file managers mount the folder that holds all projects. They do not keep their own data in them.
+  const isOverview = (path: string): boolean =>
+    isSystemPath(path) || (projectFolder !== undefined && path !== projectFolder && isWithin(projectFolder, path))
+  const overlaps = (path: string): boolean => isWithin(path, root) || (isWithin(root, path) && !isOverview(path))
+  return neighbors
+    .map((neighbor) => ({...neighbor, paths: neighbor.paths.filter(({path}) => overlaps(path))}))
+    .filter(({paths}) => paths.length > 0)
+}
+
+function namesOf(containers: readonly Neighbor[]): string {
+  return containers.map(({name}) => name).join(', ')
+}
+
+function restoreCommand(service: string, path: string): string {
+  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', '--path', path])
+}

@@ -1,0 +1,187 @@
+import {setTimeout as sleep} from 'node:timers/promises'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {containerProblems, type ComposeService} from '../../programs/docker/compose-project.js'
+import {readProject, type ComposeProject} from '../../programs/docker/compose.js'
+import {LABEL} from '../../programs/docker/containers.js'
+import {checkRecreatable} from '../../programs/docker/drift.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {inWorkingOrder, membersOf, recreateContainers} from './create.js'
+import {docker, type Docker} from './definitions.js'
+import {isRunning} from './describe.js'
+import {findImage} from './images.js'
+import type {ApplicationRecord, RecordedContainer} from './record.js'
+
+const POLL_MS = 500
+/** Polls in a row that must find the containers working, because some end soon after their start. */
+const STEADY_POLLS = 4
+/** A container may restart for a minute while it waits for its database. Docker itself decides when `starting` has failed. */
+const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
+
+/** An application whose files are restored. */
+export interface Restoring {
+  readonly service: ServiceSettings
+  readonly record: ApplicationRecord
+  /** False if the backup has no record, so that `record` describes the application from before the restore. */
+  readonly isRecorded: boolean
+  /** The ID on this host for each recorded image ID. Images that must be built again are missing. */
+  readonly images: ReadonlyMap<string, string>
+  /** The same for the images that this restore has built so far. */
+  readonly built: Map<string, string>
+}
+
+/** Creates and starts the containers of a restored application, waits until they work, and returns warnings. */
+export function startApplication(restoring: Restoring, daemon: Docker): Async<string[]> {
+  const {isRecorded, record, service} = restoring
+  const containers = isRecorded ? record.containers : []
+  return safeTry(async function* () {
+    const warnings: string[] = []
+    const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
+      if (containers.length === 0) return err(failed)
+      warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
+      return ok(undefined)
+    })
+    const images = new Map(restoring.images)
+    for (const container of containers) {
+      if (images.has(container.image.id)) continue
+      images.set(container.image.id, yield* rebuildImage(container, restoring, daemon))
+      warnings.push(`the image ${container.image.name} was built again, and may differ from the one that was in use`)
+    }
+
+    if (containers.length > 0) warnings.push(...(yield* recreateContainers(record, images, daemon)))
+    else warnings.push('the backup records no image versions, so Compose chose the images')
+    const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
+    // If a container ends at once, Compose only reports those that need it.
+    if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
+
+    // Compose starts neither siblings nor the services of other profiles. A hook may have stopped everything for the backup.
+    const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
+    const expected = record.containers.filter((container) => container.isRunning || wasStopped)
+    const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
+    const present = yield* membersOf(labeled, daemon)
+    const isComposed = (name: string | undefined): boolean =>
+      project?.services.some((candidate) => candidate.name === name && !candidate.isOptional) === true
+    const direct = present.filter(
+      (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
+    )
+    const start = inWorkingOrder(direct, ({id}) => docker(['start', id], daemon))
+    yield* start.mapErr((failed) => ({...failed, message: notWorking(service, failed.message)}))
+
+    const watched = present.filter((container) => direct.includes(container) || isComposed(container.service))
+    const ids = watched.map(({id}) => id)
+    yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
+    for (const {image, name} of containers) {
+      if (present.some((container) => container.name === name && container.image !== images.get(image.id)))
+        warnings.push(`${name} does not run the backed-up version of ${image.name}, because Compose replaced it`)
+    }
+
+    const added = present.filter(
+      (container) => !watched.includes(container) && !record.containers.some(({name}) => name === container.name),
+    )
+    for (const {name} of added.filter(
+      (container) => !isRunning(container) && container.labels[`${LABEL}.oneoff`] !== 'True',
+    ))
+      warnings.push(`the container ${name} is not in the backup, and stays stopped`)
+    return ok(warnings)
+  })
+}
+
+function restoredProject(
+  {isRecorded, record, service}: Restoring,
+  {host, programs}: Docker,
+): Async<ComposeProject | undefined> {
+  return safeTry(async function* () {
+    if (service.compose === undefined) return ok(undefined)
+    const invocation = isRecorded ? record.compose : undefined
+    const location = {path: service.compose, project: service.project, host, invocation}
+    return ok(yield* await readProject(location, programs))
+  })
+}
+
+function compose({host, program}: ComposeProject, args: readonly string[], {programs}: Docker): Async<unknown> {
+  return new ResultAsync(programs.run({...program, args: [...program.args, ...args], host}))
+}
+
+/** Lets Compose start the services, because it knows their order. */
+function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, daemon: Docker): Async<unknown> {
+  // Without this option, `pull_policy: always` would pull newer images. The older program never does that.
+  const pull = project.isOld ? [] : ['--pull', 'missing']
+  // Some versions of Compose copy inline configs and secrets only into containers that they create themselves.
+  const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
+  const hasContainers = isRecorded && record.containers.length > 0
+  const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
+  if (!hasContainers) return up()
+  if (!hasInlineFiles) return up('--no-recreate')
+  const hint = 'Run docker compose up -d --force-recreate with the variables that it was started with.'
+  return checkRecreatable(project, daemon.programs)
+    .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
+    .andThen(() => up('--force-recreate'))
+}
+
+/** Builds the image of a container from the restored files, unless that has been done, and returns its ID. */
+export function rebuildImage({image, service}: RecordedContainer, restoring: Restoring, daemon: Docker): Async<string> {
+  return safeTry(async function* () {
+    const built = restoring.built.get(image.id)
+    if (built !== undefined) return ok(built)
+    const project = yield* restoredProject(restoring, daemon)
+    if (project !== undefined && service !== undefined) {
+      yield* compose(project, ['build', service], daemon)
+      // Each version of Compose has its own default name for an image.
+      const defaults = [`${project.name}_${service}`, `${project.name}-${service}`]
+      const name = defaults.includes(image.name) ? defaults[project.isOld ? 0 : 1]! : image.name
+      const id = yield* findImage([name, image.name], daemon.host, daemon.programs)
+      if (id !== undefined) {
+        restoring.built.set(image.id, id)
+        return ok(id)
+      }
+    }
+
+    return fail('task-failed', `cannot build the image ${image.name} with Compose`, {
+      hint: 'Check that Compose can read the restored project, then run the same command again',
+    })
+  })
+}
+
+/** Fails with `task-failed`, because `check-failed` would mean that the backup is damaged. */
+function waitUntilHealthy(
+  {record, service}: Restoring,
+  ids: readonly string[],
+  services: readonly ComposeService[],
+  daemon: Docker,
+): Async<void> {
+  return safeTry(async function* () {
+    let steady = 0
+    let lastStarts = ''
+    for (let poll = 0; ; poll++) {
+      const containers = (yield* membersOf(record, daemon)).filter(({id}) => ids.includes(id))
+      // Each container is judged as a service of its own, so that the problems name it.
+      const problems = containerProblems(
+        containers.map(({name, service: key}) => {
+          const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
+          return {name, isJob, isOptional: false, binds: [], volumes: []}
+        }),
+        containers.map((container) => ({...container, service: container.name})),
+      )
+      // A container that crashes repeatedly may be running at each poll.
+      const starts = containers.map(({startedAt}) => startedAt).join(' ')
+      if (poll > 0 && starts !== lastStarts) problems.push({text: 'containers keep restarting', state: 'restarting'})
+      lastStarts = starts
+      steady = problems.length === 0 ? steady + 1 : 0
+      if (steady === STEADY_POLLS) return ok()
+      // An unhealthy container may only need longer than its health check allows.
+      const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
+      if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
+        return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
+          hint: 'To see why: docker logs CONTAINER. To restore an earlier backup, use --before',
+        })
+      }
+
+      await sleep(POLL_MS)
+    }
+  })
+}
+
+function notWorking({name}: ServiceSettings, problem: string): string {
+  return `the data of ${name} is restored, but it does not start: ${problem}`
+}

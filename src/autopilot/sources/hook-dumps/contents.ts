@@ -1,0 +1,121 @@
+import {okAsync, ResultAsync} from 'neverthrow'
+import type {Async} from '../../catalog/payload.js'
+import type {Programs, RemoteHost} from '../../programs/program.js'
+import {formatOf, isEmptyDump, isErrorMessage, type DumpFormat} from './formats.js'
+
+const HEAD_BYTES = 2048
+const TAIL_BYTES = 8192
+
+/** Defines `unpack`, which prints the contents of the file $1. Prints no fields if it is gone, or if its decompressor is missing. */
+const UNPACK = String.raw`export LC_ALL=C; exec 2>/dev/null
+file=$1
+case $(od -An -tx1 -N6 <"$file" | tr -d ' ') in
+  1f8b08*) tool=gzip ;;
+  28b52ffd* | 502a4d18*) tool=zstd ;;
+  fd377a585a00) tool=xz ;;
+  425a683*) tool=bzip2 ;;
+  04224d18*) tool=lz4 ;;
+  *) tool=cat ;;
+esac
+if [ ! -r "$file" ] || ! command -v $tool >/dev/null; then printf '\0'; exit; fi
+unpack() {
+  case $tool in
+    cat) cat ;;
+    zstd) zstd -dc --memory=2048MB ;;
+    *) $tool -dc ;;
+  esac <"$file"
+}`
+
+/** Prints the decompressor and the first bytes of the file $1. */
+const HEAD = String.raw`${UNPACK}
+printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
+
+/**
+ * Reads the file $1 to its end. Prints `damaged` if a program rejects it, and its last bytes. pg_restore and unzip may be missing
+ * or too old, so only their reports of damage count. Each database within the output of pg_dumpall ends like a complete dump.
+ * $2: name of its format
+ */
+const TAIL = String.raw`${UNPACK}
+case $2 in
+  tar) unpack | tar -tf - >/dev/null || printf damaged ;;
+  zip) if [ $tool = cat ]; then unzip -tqq -P '' /dev/stdin <"$file" >/dev/null; case $? in 2 | 3 | 9) printf damaged ;; esac; fi ;;
+  pg-custom) unpack | pg_restore -f /dev/null 2>&1 | grep -Eq 'could not (read from input|uncompress)|unrecognized data block' && printf damaged ;;
+  pg-dumpall) unpack | grep -aq '^-- PostgreSQL database cluster dump complete' || printf damaged ;;
+esac
+exec 3>&1
+if [ $tool = cat ]; then
+  last=$(tail -c ${TAIL_BYTES} <"$file" | base64)
+else
+  last=$({ unpack || printf damaged >&3; } | tail -c ${TAIL_BYTES} | base64)
+fi
+printf ':%s\0' "$last"`
+
+const EMPTY = 'the dump is empty'
+const INCOMPLETE = 'the dump is incomplete or damaged'
+const NO_DUMP = 'the file contains a message instead of a dump'
+
+export interface Contents {
+  readonly isCompressed: boolean
+  /** The first bytes after decompression, with one character per byte. */
+  readonly head: string
+  readonly format?: DumpFormat | undefined
+}
+
+interface Host {
+  readonly host: RemoteHost | undefined
+  readonly programs: Programs
+}
+
+/** Reads the first bytes of files. The result for a file is undefined if it is gone, or if the host cannot decompress it. */
+export function identify(paths: readonly string[], where: Host): Async<(Contents | undefined)[]> {
+  const calls = paths.map((path) => [path])
+  return runForEach(HEAD, calls, where).map((outputs) =>
+    outputs.map(
+      (output) => output && {isCompressed: output.word !== 'cat', head: output.bytes, format: formatOf(output.bytes)},
+    ),
+  )
+}
+
+export interface DumpToCheck {
+  readonly path: string
+  readonly contents: Contents
+  /** True if an earlier version of the file had a known format. */
+  readonly hadFormat: boolean
+}
+
+/** Reads dumps to their end, and returns the problem of each, if it has one. A problem never quotes the file. */
+export function findDamage(dumps: readonly DumpToCheck[], where: Host): Async<(string | undefined)[]> {
+  const calls = dumps.map(({contents, path}) => [path, contents.format?.name ?? 'unknown'])
+  return runForEach(TAIL, calls, where).map((outputs) =>
+    outputs.map((output, index) => output && problemOf(dumps[index]!, output)),
+  )
+}
+
+function problemOf({contents: {format, head}, hadFormat}: DumpToCheck, {bytes, word}: Output): string | undefined {
+  if (word !== '') return INCOMPLETE
+  if (isEmptyDump(head)) return EMPTY
+  if (format !== undefined) return format.isComplete(bytes) ? undefined : INCOMPLETE
+  // Anything else may be encrypted, or come from another program.
+  const isShortText =
+    head.length < HEAD_BYTES && !head.includes('\0') && !/^(?:-----BEGIN |age-encryption|Salted__)/.test(head)
+  return isShortText && (hadFormat || isErrorMessage(head)) ? NO_DUMP : undefined
+}
+
+interface Output {
+  readonly word: string
+  readonly bytes: string
+}
+
+/** Runs a script once for each list of arguments, over one connection. The script prints `WORD:BASE64` or nothing, and a NUL. */
+function runForEach(script: string, calls: readonly string[][], {host, programs}: Host): Async<(Output | undefined)[]> {
+  if (calls.length === 0) return okAsync([])
+  const args = ['-0', '-n', String(calls[0]!.length), 'sh', '-c', script, 'sh']
+  const input = calls.flatMap((call) => call.map((word) => `${word}\0`)).join('')
+  return new ResultAsync(programs.run({command: 'xargs', args, host}, {input})).map((text) => {
+    const records = text.split('\0')
+    return calls.map((_, index) => {
+      const [word = '', encoded] = records[index]?.split(':') ?? []
+      return encoded === undefined ? undefined : {word, bytes: Buffer.from(encoded, 'base64').toString('latin1')}
+    })
+  })
+}

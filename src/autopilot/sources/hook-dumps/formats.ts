@@ -1,0 +1,91 @@
+/** The first or the last bytes of a file after decompression, with one character per byte. */
+type Excerpt = string
+
+export interface DumpFormat {
+  /** Stored in receipts. The script that reads a dump to its end also uses it to choose a program. */
+  readonly name: string
+  /** False for archives and other files that applications write as well. */
+  readonly isDatabaseDump: boolean
+  readonly start: RegExp
+  isComplete(tail: Excerpt): boolean
+}
+
+/** Returns a test for a closing line. A hook may append several dumps to one file, so no other dump may start after that line. */
+function closedBy(closing: RegExp, opening: RegExp): DumpFormat['isComplete'] {
+  return (tail) => {
+    const sections = tail.split(closing)
+    return sections.length > 1 && !opening.test(sections.at(-1)!)
+  }
+}
+
+/** True if the last line, apart from comments, ends a statement or is a command of psql. */
+function endsWithStatement(tail: Excerpt): boolean {
+  const last = tail.split('\n').findLast((line) => !/^\s*(?:--|#|$)/.test(line)) ?? ';'
+  return /(?:;|\*\/|^GO|^\\\.|^\\unrestrict \w+)\s*$/.test(last)
+}
+
+// `$` also matches before a carriage return, which `docker exec --tty` adds to every line.
+const POSTGRESQL = /^-- PostgreSQL database dump$/m
+const isPostgresqlComplete = closedBy(/^-- PostgreSQL database (?:cluster )?dump complete$/m, POSTGRESQL)
+const MYSQL = /^-- (?:MySQL|MariaDB) dump /m
+const MYSQL_WITHOUT_COMMENTS = /^\/\*M?!\d+ SET @OLD_(?:SQL_NOTES|NOTE_VERBOSITY)=/m
+const STATEMENT =
+  /^\s*(?:(?:--|\\restrict )[^\n]*\n\s*)*(?:\/\*M?!\d|(?:CREATE|DROP) [A-Z]+ |(?:INSERT|REPLACE) INTO |SET \w+ ?=)/
+
+/** The first match counts. Archives come first, because they may contain dumps. */
+const FORMATS: readonly DumpFormat[] = [
+  {name: 'tar', isDatabaseDump: false, start: /^.{257}ustar/s, isComplete: (tail) => tail.endsWith('\0'.repeat(1024))},
+  {name: 'zip', isDatabaseDump: false, start: /^PK\x03\x04/, isComplete: (tail) => tail.includes('PK\x05\x06')},
+  // Every SQLite file in a backup is checked as a database.
+  {name: 'sqlite', isDatabaseDump: false, start: /^SQLite format 3\0/, isComplete: () => true},
+  // The byte 1 stands for the custom format. Its data blocks end with the length 0, which is a sign and four bytes.
+  {
+    name: 'pg-custom',
+    isDatabaseDump: true,
+    start: /^PGDMP.{5}\x01/s,
+    isComplete: (tail) => tail.endsWith('\0'.repeat(5)),
+  },
+  {
+    name: 'mongodump',
+    isDatabaseDump: true,
+    start: /^m\xE2\x99\x81/,
+    isComplete: (tail) => tail.endsWith('\xFF'.repeat(4)),
+  },
+  {
+    name: 'pg-dumpall',
+    isDatabaseDump: true,
+    start: /^-- PostgreSQL database cluster dump$/m,
+    isComplete: isPostgresqlComplete,
+  },
+  {name: 'pg-dump', isDatabaseDump: true, start: POSTGRESQL, isComplete: isPostgresqlComplete},
+  {name: 'mysqldump', isDatabaseDump: true, start: MYSQL, isComplete: closedBy(/^-- Dump completed/m, MYSQL)},
+  {
+    name: 'mysqldump-without-comments',
+    isDatabaseDump: true,
+    start: MYSQL_WITHOUT_COMMENTS,
+    isComplete: closedBy(/ SET (?:SQL_NOTES|NOTE_VERBOSITY)=@OLD_/, MYSQL_WITHOUT_COMMENTS),
+  },
+  {
+    name: 'sqlite-dump',
+    isDatabaseDump: true,
+    start: /^PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;/m,
+    isComplete: closedBy(/^COMMIT;$/m, /^BEGIN TRANSACTION;/m),
+  },
+  // SQL without a closing line, such as that of `mysqldump --compact`.
+  {name: 'sql', isDatabaseDump: false, start: STATEMENT, isComplete: endsWithStatement},
+]
+
+/** Recognizes a dump by its first bytes. */
+export function formatOf(head: Excerpt): DumpFormat | undefined {
+  return FORMATS.find(({start}) => start.test(head))
+}
+
+/** True for a file without data. sqlite3 dumps a database that does not exist as an empty transaction. */
+export function isEmptyDump(head: Excerpt): boolean {
+  return /^\s*(?:PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;\s+COMMIT;\s*)?$/.test(head)
+}
+
+/** True for the messages that a failed dump program prints instead of a dump. */
+export function isErrorMessage(text: Excerpt): boolean {
+  return /\b(?:error|fatal|failed|denied|refused|cannot|usage|no such|not (?:found|running|a tty))\b/i.test(text)
+}

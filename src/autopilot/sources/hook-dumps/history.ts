@@ -1,0 +1,154 @@
+import {posix} from 'node:path'
+import {defined} from '../../../domain/defined.js'
+import type {Receipt} from '../../catalog/records.js'
+import {isWithin} from '../../programs/paths.js'
+import type {Component, DumpRecord} from '../../settings/component.js'
+import {hasArchiveName, hasDumpName, matcherOf} from './names.js'
+
+/** Stored receipts contain these texts, so they must not change. */
+const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
+export const EXCLUDED = 'pre writes it to an excluded path'
+export const MISPLACED = 'pre writes it to another folder'
+
+const REMEDY = 'check the command in pre'
+/** A dump that is not written for every backup is stale at this age. That allows for monthly dumps. */
+const MAX_AGE_SECONDS = 32 * 86_400
+/** An application can write a file while `pre` runs by coincidence, but hardly this often. */
+const CONFIRMED = 2
+
+/** A dump in the previous backup. */
+export interface KnownDump extends DumpRecord {
+  readonly name: string
+  readonly problem?: string | undefined
+  matches(path: string): boolean
+}
+
+export interface FoundFile {
+  readonly path: string
+  /** In seconds since 1970, by the clock of the host. */
+  readonly modifiedAt: number
+}
+
+/** A file that has changed since the previous backup, and was checked. */
+export interface CheckedDump extends FoundFile {
+  readonly name: string
+  /** False if it was written before `pre` started. */
+  readonly isFromHook: boolean
+  readonly isLikely: boolean
+  readonly format?: string | undefined
+  readonly problem?: string | undefined
+}
+
+/** Returns the dumps of the previous backup, those with the most specific names first. */
+export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]): KnownDump[] {
+  const dumps = (earlier[0]?.components ?? []).flatMap((component): KnownDump[] => {
+    const {name, problem} = component
+    const dump = component.dump ?? (roots.includes(name) ? undefined : legacyRecord(component, earlier))
+    if (dump === undefined || !roots.some((root) => isWithin(name, root))) return []
+    return [{...dump, name, problem, matches: matcherOf(name)}]
+  })
+  return dumps.sort((a, b) => b.name.length - a.name.length)
+}
+
+/** Older receipts do not mark their dumps, and say only whether `pre` had skipped one. */
+function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
+  const {database, identity, leftOut, mayBeEmpty, name, problem} = component
+  const hasDumpShape = mayBeEmpty === true && identity === undefined && database === undefined
+  if (!hasDumpShape || !(hasDumpName(name) || hasArchiveName(name))) return undefined
+  if (leftOut === EXCLUDED) return {writes: 0, streak: 0}
+  if (leftOut !== undefined) return {writes: CONFIRMED, streak: 0}
+  const wasWritten = (entry: Component): boolean =>
+    entry.name === name && entry.leftOut === undefined && entry.problem !== NOT_WRITTEN
+  const isRegular = problem === NOT_WRITTEN || earlier[1] === undefined || earlier[1].components?.some(wasWritten)
+  return {writes: CONFIRMED, streak: isRegular === true ? CONFIRMED : 1}
+}
+
+export interface Night {
+  readonly known: readonly KnownDump[]
+  readonly checked: readonly CheckedDump[]
+  /** Includes the unchanged files of the known dumps. */
+  readonly found: readonly FoundFile[]
+  readonly startedAt: number
+  readonly isFirstBackup: boolean
+}
+
+/** Returns a component for each dump that was written this time, and for each one that is still expected. */
+export function componentsOf(night: Night): Component[] {
+  const {checked, known} = night
+  const skipped = new Set(known.filter(({name}) => !checked.some((dump) => dump.name === name)))
+  const written = [...new Set(checked.map(({name}) => name))].map((name) => {
+    const files = checked.filter((dump) => dump.name === name)
+    const before = known.find((dump) => dump.name === name) ?? predecessorOf(files[0]!, skipped)
+    if (before !== undefined) skipped.delete(before)
+    return writtenDump(name, files, before, night)
+  })
+  return [...written, ...[...skipped].flatMap((dump) => skippedDump(dump, night) ?? [])]
+}
+
+/** A new dump replaces the most similar one that has just stopped: it was renamed, or its name contains a weekday or a counter. */
+function predecessorOf({isLikely, name}: CheckedDump, skipped: ReadonlySet<KnownDump>): KnownDump | undefined {
+  const isSimilar = (other: string): boolean =>
+    (hasDumpName(name) && hasDumpName(other)) || (isLikely && posix.extname(name) === posix.extname(other))
+  const candidates = [...skipped].filter((dump) => dump.streak > 0 && isSimilar(dump.name))
+  return candidates.sort((a, b) => commonPrefixLength(b.name, name) - commonPrefixLength(a.name, name))[0]
+}
+
+function commonPrefixLength(first: string, second: string): number {
+  let length = 0
+  while (length < first.length && first[length] === second[length]) length++
+  return length
+}
+
+function writtenDump(
+  name: string,
+  files: readonly CheckedDump[],
+  before: KnownDump | undefined,
+  night: Night,
+): Component {
+  const writes = before?.writes ?? 0
+  // A dump that comes back after a gap may be a weekly one, so it has to prove again that it is written every time.
+  const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
+  const isFromHook = files.some((file) => file.isFromHook)
+  const isLikely = files.some((file) => file.isLikely)
+  // A first backup has no history, and its hook must not be able to fail unnoticed the next time.
+  const step = night.isFirstBackup && isLikely ? CONFIRMED : 1
+  const counts = isFromHook
+    ? {writes: Math.min(writes + step, CONFIRMED), streak: Math.min(streak + step, CONFIRMED)}
+    : {writes, streak: streak < CONFIRMED ? 0 : streak}
+  const format = files.find((file) => file.format !== undefined)?.format
+  const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
+  // Losing the only file of a component is reported, which must not happen to a file that the application has written.
+  const paths = isLikely || counts.writes >= CONFIRMED ? files.map(({path}) => path) : []
+  return {
+    name,
+    mayBeEmpty: true,
+    ...((name.includes('*') || paths.length === 0) && {paths}),
+    dump: {
+      ...counts,
+      modifiedAt: Math.max(...files.map(({modifiedAt}) => modifiedAt)),
+      ...defined({format: problem === undefined ? format : (format ?? before?.format)}),
+    },
+    ...(problem !== undefined && {problem, remedy: REMEDY}),
+  }
+}
+
+/** Describes a dump that has not changed. That is a problem unless it is written only occasionally. */
+function skippedDump(known: KnownDump, {found, startedAt}: Night): Component | undefined {
+  const {format, name, streak, writes} = known
+  const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
+  // Scripts delete old dated dumps, but a dump with a fixed name should always be there.
+  const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
+  const isCoincidence = writes < CONFIRMED && (newest === undefined || isOverdue || !hasDumpName(name))
+  if (writes === 0 || isCoincidence) return undefined
+
+  const isStale = streak >= CONFIRMED || isOverdue
+  const problem = isStale ? NOT_WRITTEN : known.problem
+  const modifiedAt = known.modifiedAt ?? newest?.modifiedAt
+  return {
+    name,
+    mayBeEmpty: true,
+    ...(newest !== undefined && newest.path !== name && {paths: [newest.path]}),
+    dump: {writes, streak: streak < CONFIRMED ? 0 : streak, ...defined({format, modifiedAt})},
+    ...(problem !== undefined && {problem, remedy: REMEDY}),
+  }
+}

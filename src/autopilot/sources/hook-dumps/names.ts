@@ -1,0 +1,61 @@
+import {posix} from 'node:path'
+import type {Contents} from './contents.js'
+
+const DUMP_NAME = /\.(?:sql|dump|pgdump|pgsql|archive)(?:\.(?:gz|zst|xz|bz2|lz4|zip|gpg|age))*$/i
+const ARCHIVE_NAME = /\.(?:t?gz|t?xz|zst|bz2|lz4|tar|zip|bak)$/i
+const TAR_NAME = /\.(?:tgz|tar(?:\.\w+)?)$/i
+const DUMP_WORD = /dump|backup|export/i
+/** Logs, also rotated ones, and the folders in which applications receive and cache files. */
+const APPLICATION_FILE = /(?:^|[/._-])logs?(?:[/._-]|$)|\.\d{1,3}\.\w+$|(?:^|\/)\.?(?:uploads?|cache|te?mp)\//i
+/** Files that get their name only when they are complete, and the files that backups stage. */
+const TEMPORARY_FILE = /\.(?:te?mp|part|partial|crdownload)$|^\/var\/tmp\/homelab-(?:\d{8}|process)-/i
+/** Dates with or without a time, and seconds since 1970. */
+const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g
+
+export function isTemporary(path: string): boolean {
+  return TEMPORARY_FILE.test(path)
+}
+
+export function hasDumpName(path: string): boolean {
+  return DUMP_NAME.test(path)
+}
+
+export function hasArchiveName(path: string): boolean {
+  return ARCHIVE_NAME.test(path)
+}
+
+/** True for a database dump. A failed one may have no contents to recognize, so its name counts, too. */
+export function isDatabaseDump(path: string, contents: Contents | undefined): boolean {
+  return contents?.format?.isDatabaseDump === true || hasDumpName(path)
+}
+
+/**
+ * Judges a file that was written while `pre` ran. A `possible` dump is an archive that the application may have written instead.
+ * @param root the backed-up path that contains the file
+ */
+export function likelihoodOf(path: string, root: string, contents: Contents | undefined): 'likely' | 'no' | 'possible' {
+  if (isDatabaseDump(path, contents)) return 'likely'
+  const name = posix.relative(posix.dirname(root), path)
+  if (APPLICATION_FILE.test(posix.relative(root, path))) return 'no'
+  const format = contents?.format?.name
+  // An SQLite file is usually the live database.
+  if (format === 'sqlite') return DUMP_WORD.test(posix.basename(path)) || path.endsWith('.bak') ? 'likely' : 'no'
+  if (format === 'sql' || TAR_NAME.test(path)) return 'likely'
+  const isArchive = format !== undefined || contents?.isCompressed === true
+  // Office documents are zip archives, too.
+  const mayBeDump = hasArchiveName(path) || (isArchive && format !== 'zip')
+  if (mayBeDump && DUMP_WORD.test(name)) return 'likely'
+  return isArchive && hasArchiveName(path) ? 'possible' : 'no'
+}
+
+/** Returns a name that stays the same from day to day: `/srv/app/db-*.sql`. */
+export function undated(path: string, root: string): string {
+  return root + path.slice(root.length).replaceAll(DATE, '*')
+}
+
+/** Returns a test for the paths that belong to a name. `*` stands for any text within one file or folder name. */
+export function matcherOf(name: string): (path: string) => boolean {
+  const pattern = name.replaceAll(/[$()+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll(/\*+/g, '[^/]*')
+  const expression = new RegExp(`^${pattern}$`)
+  return (path) => expression.test(path)
+}

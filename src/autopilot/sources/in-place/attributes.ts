@@ -1,0 +1,85 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {counted} from '../../../domain/text/lines.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Chunks} from '../../programs/streams.js'
+import {ARCHIVE_END, encodeHeader, type TarEntry} from '../../programs/tar-entries.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import {unpackingProgram} from '../../programs/tar.js'
+import {privateFile, unpack, withHostFolder} from './contents.js'
+import {queryScript, quote, runScript} from './host.js'
+import {listHost, type LiveFile, type Site} from './survey.js'
+import {ENTER} from './swap.js'
+import {detached, parentOf, type Attributes, type Tree} from './tree.js'
+
+/** Returns the command that enters the parent of a path, and the quoted name of the path there. */
+function reach(path: ByteString): [enter: string, name: string] {
+  return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
+}
+
+export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): boolean {
+  return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
+}
+
+/** Gives every path the wanted owner, mode and modification time. As with tar, only root restores owners. */
+export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Async<void> {
+  const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
+  function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
+    const wanted = tree.get(path)
+    if (wanted?.mode === undefined || wanted.type !== type) return
+    const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
+    // chown clears the setuid bit.
+    const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
+    const hasTime = wanted.mtime === mtime
+    if (!hasOwner || !hasMode || !hasTime) fixes.push({path: detached(path), hasOwner, hasMode, hasTime})
+  }
+
+  function* commands(): Generator<ByteString> {
+    yield ENTER
+    // The new mode of a directory may lock its owner out, so its contents come first.
+    for (const {hasMode, hasOwner, hasTime, path} of fixes.reverse()) {
+      const {gid, mode, mtime, uid} = tree.get(path)!
+      const [enter, name] = reach(path)
+      yield enter
+      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
+      // With fewer digits, chmod keeps the setgid bit of a directory.
+      if (!hasMode) yield `[ -L ${name} ] || chmod ${mode!.toString(8).padStart(5, '0')} ${name}`
+      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name}`
+    }
+  }
+
+  const action = `set the owners, modes and times of the files of ${site.service}`
+  return listHost(site, onFile).andThen(() => (fixes.length === 0 ? ok() : runScript(site, action, commands())))
+}
+
+/**
+ * Gives paths that were not replaced their ACLs and extended attributes, by copying those from empty files. This needs neither
+ * setfacl nor setfattr on the host. Returns warnings.
+ */
+export function setExtendedAttributes(site: Site, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
+  if (paths.length === 0) return okAsync([])
+  async function* placeholders(): Chunks {
+    for (const [index, path] of paths.entries()) {
+      const {extended, mode, type} = tree.get(path)!
+      const attributes = JSON.parse(extended!) as NonNullable<TarEntry['attributes']>
+      const kind = type === 'directory' ? type : 'file'
+      yield encodeHeader({...privateFile(`/${index}`, 0), type: kind, mode: mode!, attributes})
+    }
+
+    yield ARCHIVE_END
+  }
+
+  return withHostFolder(site, site.service, (folder) =>
+    safeTry(async function* () {
+      const commands = paths.map((path, index) => {
+        const [enter, name] = reach(path)
+        const copy = `cp -RT --attributes-only --preserve=mode,xattr ${quote(`${folder}/${index}`)} ${name}`
+        return `${enter}; [ -L ${name} ] || ${copy} || printf '%s\\0' ${quote(path)}`
+      })
+      yield* unpack(placeholders(), unpackingProgram(folder, site.host), site)
+      const failed = yield* queryScript(site, 'set extended attributes', [ENTER, ...commands])
+      if (failed.length === 0) return ok([])
+      const files = `${counted(failed.length, 'unchanged file')}, such as ${toText(failed[0]!)}`
+      return ok([`cannot set the ACLs and extended attributes of ${files}`])
+    }),
+  )
+}

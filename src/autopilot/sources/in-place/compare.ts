@@ -1,0 +1,121 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {dictionary} from '../../../domain/dictionary.js'
+import type {Async} from '../../catalog/payload.js'
+import {toBytes, toText, type ByteString} from '../../programs/tar-format.js'
+import {runCommand} from './host.js'
+import {checkMovable, survey, type LiveFile, type Site, type Survey} from './survey.js'
+import {databaseOf, detached, parentOf, shortChecksum, type Tree, type Wanted} from './tree.js'
+
+/** xargs exits with this code if sha256sum could not read a file. Such a file counts as changed. */
+const SOME_FAILED = 123
+const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
+
+/** What a restore has to do. All paths are topmost: a directory stands for its contents. */
+export interface Changes extends Survey {
+  /** The paths that are moved aside. */
+  readonly displaced: readonly ByteString[]
+  /** The paths that are taken from the backup. */
+  readonly incoming: readonly ByteString[]
+  readonly warnings: readonly string[]
+}
+
+export interface CompareOptions {
+  /** If false, files of the same size count as unchanged, so that the result is only a lower limit. */
+  readonly readsContents: boolean
+  readonly onFile?: (file: LiveFile) => void
+}
+
+/** Finds the differences between the host and a backup. Fails with `refused` if a path cannot be replaced. */
+export function compare(site: Site, tree: Tree, {onFile, readsContents}: CompareOptions): Async<Changes> {
+  const groupOfInode = new Map<string, string>()
+  const inodeOfGroup = new Map<string, string>()
+
+  /** True if the names that were seen so far share an inode exactly if they do so in the backup. */
+  function hasSameLinks({linkGroup}: Wanted, {inode, links, path}: LiveFile): boolean {
+    const group = linkGroup ?? path
+    if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
+    if (links > 1) groupOfInode.set(detached(inode), detached(group))
+    if (linkGroup !== undefined) inodeOfGroup.set(linkGroup, detached(inode))
+    return true
+  }
+
+  function matches(wanted: Wanted, file: LiveFile): boolean {
+    if (file.type === 'symlink' && !isSameTarget(wanted.content, file.target)) return false
+    if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
+    // Its other names may be outside of the service, where no owner or mode may change.
+    if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode))
+      return false
+    return hasSameLinks(wanted, file)
+  }
+
+  return safeTry(async function* () {
+    const found = yield* survey(site, tree, matches, onFile)
+    if (readsContents) yield* compareContents(site, tree)
+    replaceDatabases(tree, found.extras)
+    replaceLinkGroups(tree)
+
+    const incoming: ByteString[] = []
+    const warnings: string[] = []
+    for (const [path, wanted] of tree) {
+      if (wanted.state === 'same') continue
+      if (wanted.type === 'file' && found.boundaries.has(path)) {
+        warnings.push(`${toText(path)} was not restored, because it is a mount point`)
+        if (readsContents) tree.delete(path)
+      } else if ((tree.get(parentOf(path))?.state ?? 'same') === 'same') {
+        incoming.push(path)
+      }
+    }
+
+    const replaced = incoming.filter((path) => tree.get(path)!.state === 'different')
+    yield* checkMovable(replaced, found)
+    return ok({...found, displaced: [...found.extras, ...replaced], incoming, warnings})
+  })
+}
+
+/** restic before 0.17 replaces the bytes of a target that are not UTF-8. The link on the host is then better than the stored one. */
+function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
+  return stored === present || stored === toBytes(toText(present))
+}
+
+/** The host computes the checksums, so that no contents cross the network. */
+function compareContents(site: Site, tree: Tree): Async<void> {
+  const candidates: ByteString[] = []
+  for (const [path, wanted] of tree) {
+    if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0) continue
+    wanted.state = 'different'
+    candidates.push(path)
+  }
+
+  if (candidates.length === 0) return okAsync()
+  function* input(): Generator<ByteString> {
+    for (const path of candidates) yield `${path}\0`
+  }
+
+  const words = ['xargs', '-0', '-r', 'sha256sum']
+  const action = `read the files of ${site.service}`
+  return runCommand(site, {action, words, input: input(), separator: '\n', accepted: [0, SOME_FAILED]}, (line) => {
+    const [, escaped, checksum = '', name = ''] = /^(\\?)([\da-f]{64}) .(.*)$/s.exec(line) ?? []
+    const path = escaped ? name.replaceAll(/\\(.)/g, (_match, letter: string) => ESCAPES[letter] ?? letter) : name
+    const wanted = tree.get(path)
+    if (wanted?.content === shortChecksum(Buffer.from(checksum, 'hex'))) wanted.state = 'same'
+  })
+}
+
+/** A displaced journal is useless without its database, which the restored service is going to change. */
+function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
+  const journals = [...extras]
+  for (const [path, {state}] of tree) if (state === 'different') journals.push(path)
+  for (const journal of journals) {
+    const database = tree.get(databaseOf(journal) ?? '')
+    if (database?.type === 'file' && database.state === 'same') database.state = 'different'
+  }
+}
+
+/** The names of a file are restored together, so that they are linked again. */
+function replaceLinkGroups(tree: Tree): void {
+  const changed = new Set<string | undefined>()
+  for (const {linkGroup, state} of tree.values())
+    if (linkGroup !== undefined && state !== 'same') changed.add(linkGroup)
+  for (const wanted of tree.values())
+    if (wanted.state === 'same' && changed.has(wanted.linkGroup)) wanted.state = 'different'
+}

@@ -1,0 +1,188 @@
+import {err, ok, ResultAsync} from 'neverthrow'
+import {METADATA_FOLDER} from '../../catalog/metadata.js'
+import {
+  sinkFailure,
+  withCleanup,
+  type Async,
+  type Snapshot,
+  type SnapshotEntry,
+  type Stream,
+} from '../../catalog/payload.js'
+import {isWithin} from '../../programs/paths.js'
+import type {Program} from '../../programs/program.js'
+import type {Chunks} from '../../programs/streams.js'
+import {
+  ARCHIVE_END,
+  encodeHeader,
+  extentsOf,
+  padding,
+  readEntries,
+  type Take,
+  type TarEntry,
+} from '../../programs/tar-entries.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import {absoluteName} from '../../programs/tar.js'
+import {TEMPORARY} from '../temporary.js'
+import {foreignFile, pipeInto} from '../unpack.js'
+import {queryScript, quote, runScript, type Host} from './host.js'
+import {detached, isPlainPath, measure, normalTime, parentOf, rebase, type Tree, type Wanted} from './tree.js'
+
+/** Also deletes the folders that killed restores of the same service have left. */
+const CREATE_FOLDER = `find ${TEMPORARY}/ -maxdepth 1 -user "$(id -u)" -name "$name-??????" -mmin +1440 -exec rm -rf {} + 2>/dev/null || :
+printf '%s\\0' "$(mktemp -d "${TEMPORARY}/$name-XXXXXX")"`
+
+/** The data of a backup, or of the part of it at `path`. */
+export interface BackupSource {
+  readonly path: string
+  readonly stream: Stream
+  /** Preferred if it is set, because the tar archive of such a snapshot lacks hard links, FIFOs and exact times. */
+  readonly snapshot: Snapshot['files']
+}
+
+/** Passes a new private folder on a host to `use`, and deletes it afterwards. */
+export function withHostFolder<T>(host: Host, service: string, use: (folder: string) => Async<T>): Async<T> {
+  const name = `homelab-restore-${encodeURIComponent(service)}`
+  const action = `create a folder in ${TEMPORARY}`
+  return queryScript(host, action, [`name=${quote(name)}`, CREATE_FOLDER, 'true']).andThen(([folder = '']) => {
+    if (!folder.startsWith(`${TEMPORARY}/${name}-`)) return err(sinkFailure(new Error(`cannot ${action}`)))
+    const lasting = {...host, programs: host.programs.lasting()}
+    return withCleanup(use(folder), async () => runScript(lasting, 'clean up', [`rm -rf ${quote(folder)}`]))
+  })
+}
+
+/** Extracts an archive that is built in memory. */
+export function unpack(archive: Chunks, program: Program, {programs}: Host): Async<void> {
+  const read: Stream['read'] = (sink) => ResultAsync.fromPromise(sink(archive), sinkFailure).map(() => [])
+  return pipeInto({read}, program, programs)
+}
+
+/** Returns the program that extracts `privateFile` entries into a folder. */
+export function metadataProgram(folder: string, {host}: Host): Program {
+  return {command: 'tar', args: ['--extract', '--file=-', '--no-same-owner', `--directory=${folder}`], host}
+}
+
+export function privateFile(path: ByteString, size: number): TarEntry {
+  return {path, size, type: 'file', mode: 0o600, uid: 0, gid: 0, mtime: '0'}
+}
+
+/** Returns an entry with its data, as part of an archive. */
+export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
+  const storedBytes = extentsOf(entry).reduce((sum, [, length]) => sum + length, 0)
+  yield encodeHeader(entry)
+  if (storedBytes === 0) return
+  yield* take(storedBytes)
+  yield padding(storedBytes)
+}
+
+/**
+ * Reads and verifies all data of a backup, and returns its files by their stored paths. Fails with `check-failed` if it is
+ * damaged, and with `refused` if a name or a hard link leads out of it.
+ * @param metadataFolder a folder on the host that receives the regular files in `METADATA_FOLDER`
+ */
+export function readContents(source: BackupSource, service: string, host: Host, metadataFolder?: string): Async<Tree> {
+  const tree: Tree = new Map()
+  let escaping: ByteString | undefined
+  let hasMetadata = false
+
+  async function add(entry: SnapshotEntry, take: Take | undefined): Promise<void> {
+    const {path, type} = entry
+    hasMetadata ||= path.startsWith(`${METADATA_FOLDER}/`)
+    // Overlapping paths are stored twice.
+    if (tree.has(path) || isWithin(path, METADATA_FOLDER)) return
+    if (!isPlainPath(path)) {
+      escaping ??= path
+    } else if (entry.hasUnknownName) {
+      const parent = tree.get(parentOf(path))
+      if (parent !== undefined) parent.isForced = true
+    } else if (type === 'link') {
+      const target = detached(absoluteName(entry.link ?? ''))
+      const original = tree.get(target)
+      if (original === undefined || original.type === 'directory') escaping ??= target
+      else tree.set(detached(path), {...original, dataBytes: 0, linkGroup: (original.linkGroup ??= target)})
+    } else {
+      tree.set(detached(path), await wantedFor(entry, take))
+    }
+  }
+
+  async function* metadataIn(bytes: Chunks): Chunks {
+    for await (const {entry, take} of readEntries(bytes)) {
+      await add(entry, take)
+      if (entry.type !== 'file' || !entry.path.startsWith(`${METADATA_FOLDER}/`) || !isPlainPath(entry.path)) continue
+      const file = privateFile(rebase(entry.path, METADATA_FOLDER, '/'), entry.size)
+      yield* encodeEntry(entry.extents === undefined ? file : {...file, extents: entry.extents}, take)
+    }
+
+    yield ARCHIVE_END
+  }
+
+  function read(): Async<unknown> {
+    const {path, snapshot, stream} = source
+    if (snapshot !== undefined) {
+      return snapshot
+        .read(path, add)
+        .andThen(() =>
+          hasMetadata && metadataFolder !== undefined ? extractMetadata(snapshot, metadataFolder, host) : ok(),
+        )
+    }
+
+    if (metadataFolder === undefined) {
+      return stream.read(async (bytes) => {
+        for await (const {entry, take} of readEntries(bytes)) await add(entry, take)
+      })
+    }
+
+    return extractFrom(stream, metadataIn, metadataProgram(metadataFolder, host), host)
+  }
+
+  return read().andThen(() => (escaping === undefined ? ok(tree) : err(foreignFile(toText(escaping), service))))
+}
+
+/** Puts the contents of `METADATA_FOLDER` into a private folder on this machine. */
+function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: string, host: Host): Async<void> {
+  const extracted = quote(folder + METADATA_FOLDER)
+  // Unlike a glob, find does not follow a link that the backup has in place of the folder.
+  const move = `find ${extracted} -mindepth 1 -maxdepth 1 -exec mv -t ${quote(folder)} {} +`
+  return snapshot
+    .extract(folder, [METADATA_FOLDER])
+    .andThen(() => runScript(host, 'read the metadata of the backup', [move]))
+}
+
+/** Passes a converted archive to tar. Fails unless `convert` has reached its end, because tar accepts an archive that is cut off. */
+export function extractFrom(
+  stream: Stream,
+  convert: (bytes: Chunks) => Chunks,
+  program: Program,
+  host: Host,
+): Async<void> {
+  let isComplete = false
+  async function* converted(bytes: Chunks): Chunks {
+    for await (const chunk of convert(bytes)) {
+      isComplete = chunk === ARCHIVE_END
+      yield chunk
+    }
+  }
+
+  const read: Stream['read'] = (sink) => stream.read((bytes) => sink(converted(bytes)))
+  return pipeInto({read}, program, host.programs).andThen(() =>
+    isComplete ? ok() : err(sinkFailure(new Error('tar stopped reading before the end of the backup'))),
+  )
+}
+
+async function wantedFor(entry: SnapshotEntry, take: Take | undefined): Promise<Wanted> {
+  const {attributes, gid, inode, link, size, type, uid} = entry
+  const data = type === 'file' && take !== undefined ? await measure(entry, take) : undefined
+  const content = type === 'symlink' && link !== undefined ? detached(link) : data?.content
+  return {
+    type,
+    mode: entry.mode & 0o7777,
+    uid,
+    gid,
+    mtime: detached(normalTime(entry.mtime)),
+    size,
+    dataBytes: data?.dataBytes ?? size,
+    content,
+    extended: attributes && JSON.stringify(attributes),
+    linkGroup: inode && `${inode} ${content}`,
+    state: 'missing',
+  }
+}

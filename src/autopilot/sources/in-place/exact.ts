@@ -1,0 +1,80 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {withCleanup, type Async} from '../../catalog/payload.js'
+import type {ByteString} from '../../programs/tar-format.js'
+import {hasAttributes, setAttributes, setExtendedAttributes} from './attributes.js'
+import {compare} from './compare.js'
+import type {BackupSource} from './contents.js'
+import {Listing, type Attempt} from './journal.js'
+import type {Placement} from './roots.js'
+import {checkSpace, discardStaged, stage} from './staging.js'
+import {baseOf, type LiveFile, type Site} from './survey.js'
+import {createStores, displacedPath, swap} from './swap.js'
+import {detached} from './tree.js'
+
+/** Allows for a difference between the clocks of this machine and the host. */
+const CLOCK_MARGIN_MS = 3_600_000
+
+export interface ExactRestore {
+  readonly site: Site
+  readonly source: BackupSource
+  readonly placement: Placement
+  readonly id: string
+  /** When the backup was made, in ms since 1970. */
+  readonly time: number
+  /** Called before the first change to the roots. Not called if they already equal the backup and no database is loaded. */
+  onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
+}
+
+/** Finds the obstacles that are visible while the service still runs. Fails with `refused` or `no-capacity`. */
+export function checkRestore({placement: {tree}, site}: Pick<ExactRestore, 'placement' | 'site'>): Async<void> {
+  return compare(site, tree, {readsContents: false}).andThen((changes) =>
+    discardStaged(site, changes).andThen(() => checkSpace(site, tree, changes)),
+  )
+}
+
+/**
+ * Makes the roots equal to the backup, and returns warnings. Changed files are first extracted beside the roots and then renamed,
+ * so that a killed restore leaves no incomplete file in them.
+ */
+export function restoreExactly(restore: ExactRestore): Async<string[]> {
+  const {id, placement, site, source, time} = restore
+  const {tree} = placement
+  const listing = new Listing()
+  const withExtended: ByteString[] = []
+  let hasOtherAttributes = false
+
+  function onFile(file: LiveFile): void {
+    const {ctime, gid, mode, mtime, path, type, uid} = file
+    const wanted = tree.get(path)
+    const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
+    hasOtherAttributes ||= isAdjusted
+    // An undo must not give an old time to a file that the restore has left alone, because it may have changed since.
+    listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
+    const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
+    if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))
+      withExtended.push(detached(path))
+  }
+
+  return safeTry(async function* () {
+    const changes = yield* compare(site, tree, {readsContents: true, onFile})
+    const {displaced, incoming} = changes
+    const replace = (): Async<void> =>
+      safeTry(async function* () {
+        yield* discardStaged(site, changes)
+        yield* checkSpace(site, tree, changes)
+        const staged = yield* stage(site, source, placement, changes)
+        const stores = yield* createStores(site, changes, {id, displaced})
+        const moves = displaced.map(
+          (path) => [path, displacedPath(path, baseOf(path, site.roots, changes), id)] as const,
+        )
+        await restore.onChange({stores, displaced: moves, listing: listing.blocks()})
+        return swap(site, changes, {id, displaced, incoming: staged})
+      })
+    const hasChanges = displaced.length + incoming.length + site.dataDirectories.length > 0 || hasOtherAttributes
+    yield* withCleanup(hasChanges ? replace() : okAsync(), async () => discardStaged(site, changes))
+
+    yield* setAttributes(site, tree, changes.isSuperuser)
+    const kept = withExtended.filter((path) => tree.get(path)?.state === 'same')
+    return ok([...changes.warnings, ...(yield* setExtendedAttributes(site, tree, kept))])
+  })
+}

@@ -1,0 +1,77 @@
+import path from 'node:path'
+import type {Autopilot} from '../../autopilot.js'
+import {isWithin} from '../../programs/paths.js'
+import {toBytes, toText, type ByteString} from '../../programs/tar-format.js'
+import {patternsBelow} from '../../programs/tar.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
+import {mirrorFolder} from '../temporary.js'
+import {journalFolder} from './journal.js'
+import type {Placement} from './roots.js'
+import {rebase, type Root} from './tree.js'
+
+/** The signing keys of all installations, which no backup contains. */
+const KEYS = 'secrets/backup-key'
+
+/** Returns a test for the paths on the host that match the `exclude` patterns of a service. */
+export function excludedBy(patterns: readonly string[], roots: readonly Root[]): (path: ByteString) => boolean {
+  const names = roots.map(({name}) => toText(name))
+  const expressions = [KEYS, ...patternsBelow(names, patterns)].map((pattern) => expressionOf(pattern))
+  return (file) => {
+    const root = roots.find((candidate) => isWithin(file, candidate.path))
+    const name = toText(root === undefined ? file : rebase(file, root.path, root.name))
+    return expressions.some((expression) => expression.test(name))
+  }
+}
+
+/** Matches what tar or restic excludes with a pattern, including the contents of a matching directory. */
+function expressionOf(pattern: string): RegExp {
+  const star = pattern.includes('**') ? '.*' : '[^/]*'
+  const literal = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
+  const source = pattern.replaceAll(/\*\*\/|\*+|\[[!^]?.(?:\[:\w+:\]|[^\]])*\]|\\?./gsu, (token) => {
+    if (token === '**/') return '(?:.*/)?'
+    if (token.startsWith('*')) return star
+    if (token === '?') return '[^/]'
+    if (token.startsWith('[') && token.length > 1) return classOf(token)
+    return literal(token.replace(/^\\(?=.)/s, ''))
+  })
+  return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 'su')
+}
+
+/** A class that JavaScript does not understand matches any character, so that no excluded file is moved. */
+function classOf(token: string): string {
+  const source = token.replace(/^\[!/, '[^')
+  try {
+    return new RegExp(source, 'u').source
+  } catch {
+    return '[^/]'
+  }
+}
+
+/** Returns the files and folders of this installation that a restore must neither move nor write, by their paths on the host. */
+export async function ownPaths(
+  service: ServiceSettings,
+  {roots, tree}: Placement,
+  {installation, settings}: Autopilot,
+): Promise<ByteString[]> {
+  const {cacheFolder, keyFile, stateFolder} = installation
+  const names = roots.map(({name}) => toText(name))
+  // Another host may be this machine under another name, but its links are unknown.
+  const searched = service.host === undefined ? names : []
+  const locate = (file: string | undefined): ByteString[] =>
+    file === undefined ? [] : namesOf(path.resolve(file), searched).flatMap((name) => pathsBelow(toBytes(name), roots))
+
+  const folders = service.host === undefined ? await backupFolders(settings) : []
+  const backups = folders.flatMap((folder) => excludedFolders(service, names, [folder]).unwrapOr([]))
+  const state = locate(stateFolder).filter((folder) => !tree.has(folder))
+  const others = [...backups, keyFile, mirrorFolder(cacheFolder), journalFolder(stateFolder)]
+  return [...state, ...others.flatMap((file) => locate(file))]
+}
+
+/** Returns the paths on the host for a name, if it lies below a root. */
+export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
+  return roots.flatMap((root) => {
+    if (isWithin(name, root.name)) return rebase(name, root.name, root.path)
+    return isWithin(name, root.path) ? name : []
+  })
+}

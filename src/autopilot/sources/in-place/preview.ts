@@ -1,0 +1,32 @@
+import {okAsync} from 'neverthrow'
+import type {Async} from '../../catalog/payload.js'
+import type {RestorePlan, RestoreRequest} from '../../catalog/restorer.js'
+import type {Context} from './steps.js'
+
+/** Adds to the plan of a restore in place what is stopped and which paths are replaced, if the service has restore steps. */
+export function withPreview(
+  plan: RestorePlan,
+  {autopilot: {programs}, files, service}: Context,
+  {backup, inPlace, part, undo}: RestoreRequest,
+): Async<RestorePlan> {
+  if (files.previewRestore === undefined || !inPlace || part !== undefined || undo !== undefined) return okAsync(plan)
+  const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
+  // The dump of a server on another host has no data directory among its paths, and is not loaded.
+  const dumps = (backup.components ?? []).filter(
+    ({database, paths = []}) => database?.method === 'dump' && paths.length > 1,
+  )
+  return files.previewRestore(service, storedPaths, programs).map(({replaced, stopped, warnings}) => {
+    const steps = [
+      ...(stopped.length === 0 ? [] : [`stop ${stopped.join(', ')}`]),
+      ...replaced.map((path) => `replace ${path}`),
+      ...dumps.map(({name}) => `load the dump of ${name}`),
+      `start ${service.name} with the image versions of the backup, and run its health checks`,
+    ]
+    return {
+      ...plan,
+      preview: {...plan.preview, stopped, replaced},
+      text: [plan.text, ...steps.map((step) => `  ${step}`)].join('\n'),
+      warnings: [...plan.warnings, ...warnings],
+    }
+  })
+}

@@ -1,0 +1,78 @@
+import {okAsync} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {counted} from '../../../domain/text/lines.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RemoteHost} from '../../programs/program.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {queryScript, quote, type Host} from './host.js'
+
+/** A folder on the host of the service with files that a restore has moved aside. */
+export interface Displaced {
+  readonly folder: string
+  /** Directories are not counted. */
+  readonly files: number
+}
+
+/** What a restore in place or its undo has done besides writing files. */
+export interface Outcome {
+  readonly displaced: readonly Displaced[]
+  readonly canUndo: boolean
+  /** The databases that were loaded from dumps. */
+  readonly databases: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/** Counts the files in the folders that still exist and are not empty. */
+export function countDisplaced(host: Host, stores: readonly ByteString[]): Async<Displaced[]> {
+  if (stores.length === 0) return okAsync([])
+  const count = String.raw`count() {
+  [ -z "$(ls -A "$1" 2>/dev/null)" ] || find "$1" '!' -type d -printf . 2>/dev/null | wc -c
+  printf '\0'
+}`
+  const commands = stores.map((store) => `count ${quote(store)}`)
+  return queryScript(host, 'count the displaced files', [count, ...commands]).map((counts) =>
+    stores.flatMap((store, index) => (counts[index] ? {folder: toText(store), files: Number(counts[index])} : [])),
+  )
+}
+
+/** The fields of the JSON output for an `Outcome`. Each is absent if it would be empty. */
+export interface Report {
+  readonly displaced?: readonly Displaced[]
+  readonly undoCommand?: string
+  /** Deletes the displaced files for good. */
+  readonly deleteCommand?: string
+  readonly databases?: readonly string[]
+  readonly warnings?: readonly string[]
+}
+
+/** Returns the JSON fields of an outcome, and its `lines` for people. */
+export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Report & {readonly lines?: string[]} {
+  const {canUndo, databases, displaced, warnings} = outcome
+  const undo = canUndo ? undoCommand(name) : undefined
+  const remove = displaced.length === 0 ? undefined : deleteCommand(displaced, host)
+  const where = host === undefined ? '' : ` on ${host.destination}`
+  const lines = databases.map((database) => `loaded ${database}`)
+  for (const {files, folder} of displaced)
+    lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
+  if (undo !== undefined) lines.push(`to undo the restore: ${undo}`)
+  if (remove !== undefined) lines.push(`to delete the files that were moved aside: ${remove}`)
+  return {
+    ...(displaced.length > 0 && {displaced}),
+    ...defined({undoCommand: undo, deleteCommand: remove}),
+    ...(databases.length > 0 && {databases}),
+    ...(warnings.length > 0 && {warnings}),
+    lines,
+  }
+}
+
+export function undoCommand(service: string): string {
+  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--undo'])
+}
+
+function deleteCommand(displaced: readonly Displaced[], host: RemoteHost | undefined): string {
+  const remove = shellLine(['rm', '-rf', ...displaced.map(({folder}) => folder)])
+  if (host === undefined) return remove
+  return shellLine(['ssh', ...(host.port === undefined ? [] : ['-p', String(host.port)]), host.destination, remove])
+}

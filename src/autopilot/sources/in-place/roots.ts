@@ -1,0 +1,175 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../../catalog/metadata.js'
+import type {Async} from '../../catalog/payload.js'
+import {isWithin} from '../../programs/paths.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import {queryScript, quote, type Host} from './host.js'
+import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
+
+/** `resolve` prints the real path of a directory, and whether displaced files can be stored in it. `kind` prints a file type. */
+const FUNCTIONS = String.raw`resolve() {
+  readlink -mz -- "$1"
+  store=$1/${DISPLACED_FOLDER}
+  if [ -L "$store" ]; then printf 'no\0'
+  elif [ -e "$store" ]; then [ -d "$store" ] && [ -O "$store" ] && printf 'yes\0' || printf 'no\0'
+  elif [ -w "$1" ] || [ ! -e "$1" ]; then printf 'yes\0'
+  else printf 'no\0'; fi
+}
+kind() {
+  if [ -L "$1" ]; then printf 'symbolic link\0'
+  elif [ -d "$1" ]; then printf 'directory\0'
+  elif [ -e "$1" ]; then printf 'file\0'
+  else printf 'missing\0'; fi
+}`
+
+export interface Limits {
+  /** The folders of the service: each one as the backup names it, and where it is on the host now. */
+  readonly allowed: ReadonlyMap<ByteString, ByteString>
+  /** The paths that were backed up. The backup has no complete list of the directories above them, even if it has their entries. */
+  readonly backedUp: readonly ByteString[]
+  /** Returns the failure for a file outside of the allowed folders. */
+  foreign(path: string): Failure
+}
+
+export interface Placement {
+  /** None is inside another. */
+  readonly roots: readonly Root[]
+  /** The files by their paths on the host. Each of them is a root, or has its parent in the tree. */
+  readonly tree: Tree
+  /** Returns the path on the host for a path in the backup. */
+  pathOf(stored: ByteString): ByteString | undefined
+}
+
+/**
+ * Decides which paths a restore replaces, and where they are on the host. Symbolic links above the folders of the service are part
+ * of the configuration, and are resolved. Fails with `refused` if any other link would be followed.
+ * @param contents the files by their stored paths; emptied to save memory
+ */
+export function place(contents: Tree, limits: Limits, host: Host): Async<Placement> {
+  return safeTry(async function* () {
+    const above = directoriesAbove(contents, limits)
+    const starts = yield* startsOf(contents, limits)
+    const located = yield* locate(starts, limits, host)
+    const byStored = new Map(located.map((root) => [root.stored, root]))
+    function pathOf(stored: ByteString): ByteString | undefined {
+      const root = byStored.get(innermost(stored, byStored) ?? '')
+      return root && rebase(stored, root.stored, root.path)
+    }
+
+    const tree: Tree = new Map()
+    for (const [stored, wanted] of contents) {
+      const path = pathOf(stored)!
+      if (!tree.has(path)) tree.set(path, wanted)
+      contents.delete(stored)
+    }
+
+    const journals = located.filter(({path}) => tree.get(path)?.type === 'file').flatMap((root) => journalsOf(root))
+    const byPath = new Map([...journals, ...located].map((root) => [root.path, root]))
+    const isOutermost = ({path}: Root): boolean => path === '/' || innermost(parentOf(path), byPath) === undefined
+    const roots = [...byPath.values()].filter((root) => isOutermost(root))
+    for (const [stored, wanted] of above) {
+      const path = pathOf(stored)
+      if (path !== undefined && !tree.has(path)) tree.set(path, wanted)
+    }
+
+    yield* connect(tree, new Set(roots.map(({path}) => path)))
+    return ok({roots, tree, pathOf})
+  })
+}
+
+/** Removes and returns the directories that the backup or the config file only passes through. */
+function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
+  const complete = new Set(backedUp)
+  const parents = new Set(backedUp.flatMap((path) => [...upwardsFrom(parentOf(path))]))
+  const above: Tree = new Map()
+  for (const [path, wanted] of contents) {
+    if (wanted.type !== 'directory') continue
+    const isPassed = parents.has(path) && innermost(path, complete) === undefined
+    if (!isPassed && innermost(path, allowed) !== undefined) continue
+    above.set(path, wanted)
+    contents.delete(path)
+  }
+
+  return above
+}
+
+/** Returns the stored paths whose location does not follow from that of their parent. */
+function startsOf(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
+  const nameOf = (path: ByteString): ByteString | undefined => {
+    const folder = innermost(path, allowed)
+    return folder && rebase(path, folder, allowed.get(folder)!)
+  }
+
+  const starts: ByteString[] = []
+  for (const path of contents.keys()) {
+    const parent = parentOf(path)
+    const hasParent = path !== '/' && contents.get(parent)?.type === 'directory'
+    if (hasParent && (!allowed.has(path) || nameOf(path) === rebase(path, parent, nameOf(parent) ?? ''))) continue
+    if (nameOf(path) === undefined) return err(foreign(toText(path)))
+    starts.push(path)
+  }
+
+  return ok(starts)
+}
+
+function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): Async<Root[]> {
+  const routes = starts.map((stored) => {
+    const folder = innermost(stored, allowed)!
+    const between = [...upwardsFrom(stored)].filter((path) => path !== stored && isWithin(path, folder)).reverse()
+    return {stored, folder, between, top: allowed.get(folder)!}
+  })
+  const commands = routes.flatMap(({between, folder, top}) => [
+    `resolve ${quote(parentOf(top))}`,
+    ...between.map((path) => `kind ${quote(rebase(path, folder, top))}`),
+  ])
+  return safeTry(async function* () {
+    const records = yield* queryScript(host, 'inspect the folders of the service', [FUNCTIONS, ...commands])
+    const roots: Root[] = []
+    for (const {between, folder, stored, top: topName} of routes) {
+      const [parent = '', isUsable, ...kinds] = records.splice(0, 2 + between.length)
+      if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
+      const top = rebase(topName, parentOf(topName), parent)
+      const gap = kinds.findIndex((kind) => kind !== 'directory')
+      // A deleted parent is restored, too.
+      const start = between[gap] ?? stored
+      const name = rebase(start, folder, topName)
+      if (gap >= 0 && kinds[gap] !== 'missing') return err(obstacle(stored, `${toText(name)} is a ${kinds[gap]} now`))
+      roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
+    }
+
+    return ok(roots)
+  })
+}
+
+/** The journals of a database that is a root itself are beside it. */
+function journalsOf(root: Root): Root[] {
+  const {name, path, stored, top} = root
+  return JOURNAL_SUFFIXES.map((suffix) => ({
+    ...root,
+    stored: stored + suffix,
+    name: name + suffix,
+    path: path + suffix,
+    top: top === path ? path + suffix : top,
+  }))
+}
+
+/** Adds the directories that are missing between the roots and their files. Fails if a file lies below a link. */
+function connect(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
+  for (const path of tree.keys()) {
+    if (roots.has(path)) continue
+    const parent = parentOf(path)
+    const type = tree.get(parent)?.type
+    // The loop also visits the entries that it adds.
+    if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
+    else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
+  }
+
+  return ok()
+}
+
+function obstacle(path: ByteString, reason: string): Failure {
+  return failure('refused', `cannot restore ${toText(path)} in place: ${reason}`, {
+    hint: 'Restore to another folder with --to DIR',
+  })
+}

@@ -1,0 +1,96 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RestoreFailure} from '../../catalog/restorer.js'
+import {checkNotInUse} from '../../databases/in-use.js'
+import {inPhase} from '../../programs/progress.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import type {RestoreSteps, ServiceFiles} from '../kind.js'
+import type {Site} from './survey.js'
+
+export interface Context {
+  readonly service: ServiceSettings
+  readonly files: ServiceFiles
+  readonly autopilot: Autopilot
+}
+
+type StoredBackup = Parameters<NonNullable<ServiceFiles['prepareRestore']>>[1]
+
+export interface Steps extends RestoreSteps {
+  readonly stopsService: boolean
+}
+
+/** Returns the folders and files that a restore in place may write to, unless the service has its own steps. */
+export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
+  return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
+}
+
+/** @param backup absent for a part of the files, which is restored while the service runs */
+export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  if (backup !== undefined && files.prepareRestore !== undefined)
+    return files.prepareRestore(service, backup, programs).map((steps) => ({...steps, stopsService: true}))
+
+  const stopsService = backup !== undefined && files.stop !== undefined
+  let start: RestoreSteps['start'] = () =>
+    files.afterRestore === undefined
+      ? okAsync([])
+      : new ResultAsync(files.afterRestore(service, programs)).map(() => [])
+  const stop = (): Async<void> =>
+    safeTry(async function* () {
+      // Reading the backup takes a while, so a virtual machine may have been started since the first check.
+      if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
+      if (stopsService) start = yield* await files.stop!(service, programs)
+      return ok()
+    })
+  return restorableOf(context).map((paths) => ({
+    roots: new Map(paths.map((path) => [path, path])),
+    stopsService,
+    stop,
+    start: () => start(),
+  }))
+}
+
+/**
+ * Runs `work` between the steps that stop and start a service. After a failure, the service stays stopped: the step that starts it
+ * might run the old program on the new data. Fails with a `RestoreFailure`.
+ */
+export function whileStopped<T>(
+  service: string,
+  steps: Steps,
+  work: () => Async<T>,
+  hasChanged: () => boolean,
+): Async<{readonly value: T; readonly warnings: readonly string[]}> {
+  function explain(failed: Failure): RestoreFailure {
+    if (hasChanged()) return {...failed, isPartial: true}
+    if (!steps.stopsService) return failed
+    const stopped = `No file was changed, but ${service} is stopped. To start it: homelab autopilot start ${service}`
+    return {...failed, hint: failed.hint === undefined ? stopped : `${failed.hint}\n${stopped}`}
+  }
+
+  return safeTry(async function* () {
+    yield* inPhase('stopping', () => steps.stop())
+    const value = yield* work().mapErr(explain)
+    const started = await inPhase('starting', () => steps.start())
+    return started.isOk() ? ok({value, warnings: started.value}) : err({...started.error, isPartial: true})
+  })
+}
+
+/**
+ * Fails with `refused` if a program is still using a database below the roots.
+ * @param directories data directories that count even if their contents are no longer recognizable
+ */
+export function checkDatabasesClosed(site: Site, directories: readonly ByteString[]): Async<void> {
+  const {exclude, host, programs, protectedPaths, roots} = site
+  const search = {
+    host,
+    paths: roots.map(({path}) => toText(path)),
+    exclude,
+    excludedPaths: protectedPaths.map((path) => toText(path)),
+    declared: directories.map((directory) => ({engine: 'other' as const, path: toText(directory)})),
+  }
+  return checkNotInUse(search, programs)
+}

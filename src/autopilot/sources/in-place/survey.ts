@@ -1,0 +1,213 @@
+import {ok, safeTry, type Result} from 'neverthrow'
+import {dictionary} from '../../../domain/dictionary.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../../catalog/metadata.js'
+import type {Async} from '../../catalog/payload.js'
+import {isWithin} from '../../programs/paths.js'
+import {toText, type ByteString} from '../../programs/tar-format.js'
+import {exactly} from '../../programs/tar.js'
+import {excludedBy} from './exclusions.js'
+import {queryScript, quote, runScript, type Host} from './host.js'
+import {
+  databaseOf,
+  detached,
+  innermost,
+  normalTime,
+  parentOf,
+  upwardsFrom,
+  type Attributes,
+  type Root,
+  type Scope,
+  type Tree,
+  type Wanted,
+} from './tree.js'
+
+const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
+const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
+
+/** By the letters of find. The listing adds `P` for a protected path, and `U` for a directory that it cannot read. */
+const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
+
+const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
+printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
+
+export interface Site extends Host, Scope {
+  readonly service: string
+}
+
+/** A file as it is on the host now. */
+export interface LiveFile extends Attributes {
+  readonly path: ByteString
+  readonly type: string
+  /** Seconds since 1970. */
+  readonly ctime: number
+  readonly size: number
+  readonly device: string
+  readonly inode: string
+  readonly links: number
+  readonly target: ByteString
+}
+
+export interface Survey {
+  /** True if the user on the host can change owners. */
+  readonly isSuperuser: boolean
+  /** The topmost paths that are not wanted, and can be moved without an excluded path. */
+  readonly extras: readonly ByteString[]
+  /** Mount points and subvolumes, across which a file cannot be renamed. */
+  readonly boundaries: ReadonlySet<ByteString>
+  /** Paths that cannot be moved, because they are or contain a boundary or a protected path. */
+  readonly pinned: ReadonlySet<ByteString>
+}
+
+/** Reports everything in the roots, each directory before its contents. Follows no link. */
+export function listHost(
+  site: Site,
+  onFile: (file: LiveFile) => void,
+  parents: readonly ByteString[] = [],
+): Async<void> {
+  const protectedPaths = site.protectedPaths.map((path) => `-o -path ${quote(exactly(path))}`).join(' ')
+  const functions = String.raw`list() {
+  if [ -e "$1" ] || [ -L "$1" ]; then
+    find "$@" -ignore_readdir_race '(' -name ${DISPLACED_FOLDER} ${protectedPaths} ')' -printf 'P ${FIELDS}' -prune \
+      -o -type d '!' '(' -readable -executable ')' -printf 'U ${FIELDS}' -prune -o -printf '%y ${FIELDS}'
+  fi
+}`
+  const commands = [
+    functions,
+    ...parents.map((path) => `list ${quote(path)} -maxdepth 0`),
+    ...site.roots.map(({path}) => `list ${quote(path)}`),
+  ]
+  let pending: string | undefined
+  return runScript(site, `list the files of ${site.service}`, commands, (record) => {
+    if (pending !== undefined) onFile(parseFile(pending, record))
+    pending = pending === undefined ? record : undefined
+  })
+}
+
+function parseFile(record: string, target: ByteString): LiveFile {
+  const [, letter = '', mode = '', uid, gid, mtime = '', ctime, size, device = '', inode, links, path] =
+    RECORD.exec(record) ?? []
+  if (path === undefined) throw new Error('the output of find is malformed')
+  return {
+    path,
+    type: TYPES[letter] ?? 'other',
+    mode: Number.parseInt(mode, 8),
+    uid: Number(uid),
+    gid: Number(gid),
+    mtime: normalTime(mtime),
+    ctime: Number(ctime),
+    size: Number(size),
+    device,
+    inode: `${device}:${inode}`,
+    links: Number(links),
+    target,
+  }
+}
+
+/**
+ * Compares the host with a tree, and sets the `state` of each wanted path. Changes nothing on the host.
+ * @param matches decides about a file of the wanted type; directories always match
+ * @param onFile called for everything in the roots
+ */
+export function survey(
+  site: Site,
+  tree: Tree,
+  matches: (wanted: Wanted, file: LiveFile) => boolean,
+  onFile: (file: LiveFile) => void = () => {},
+): Async<Survey> {
+  return safeTry(async function* () {
+    const [user, mounts = ''] = yield* queryScript(site, `list the files of ${site.service}`, [DESCRIBE_HOST])
+    const boundaries = new Set(mountPointsIn(mounts))
+    const roots = new Set(site.roots.map(({path}) => path))
+    const dataDirectories = new Set(site.dataDirectories)
+    const isExcluded = excludedBy(site.exclude, site.roots)
+    const devices = new Map<ByteString, string>()
+    const unwanted: ByteString[] = []
+    const pinned = new Set<ByteString>()
+    const staying = new Set<ByteString>()
+    let replacedDirectory: ByteString | undefined
+
+    function stays({path, type}: LiveFile): boolean {
+      const isJournal = tree.get(databaseOf(path) ?? '')?.type === 'file'
+      if (isJournal || innermost(path, dataDirectories) !== undefined) return false
+      return type === 'socket' || isExcluded(path)
+    }
+
+    function visit(file: LiveFile): void {
+      const {device, path, type} = file
+      if (type === 'directory') {
+        if ((devices.get(parentOf(path)) ?? device) !== device) boundaries.add(detached(path))
+        devices.set(detached(path), detached(device))
+      }
+
+      if (innermost(path, roots) === undefined) return
+      onFile(file)
+      if (type === 'protected' || boundaries.has(path)) addWithParents(path, pinned)
+      if (type === 'protected' || (replacedDirectory !== undefined && isWithin(path, replacedDirectory))) return
+      const wanted = tree.get(path)
+      if (wanted === undefined) {
+        if (stays(file)) addWithParents(path, staying)
+        else unwanted.push(detached(path))
+        return
+      }
+
+      const isSame = wanted.type === type && !wanted.isForced && (type === 'directory' || matches(wanted, file))
+      wanted.state = isSame ? 'same' : 'different'
+      if (!isSame && type === 'directory') replacedDirectory = path
+    }
+
+    for (const wanted of tree.values()) wanted.state = 'missing'
+    yield* listHost(site, visit, parentsToInspect(site.roots))
+    const extras = topmost(unwanted.filter((path) => !pinned.has(path) && !staying.has(path)))
+    return ok({isSuperuser: user === '0', extras, boundaries, pinned})
+  })
+}
+
+/** Fails with `refused` if a path that has to be replaced cannot be moved. */
+export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Result<void, Failure> {
+  const stuck = paths.find((path) => pinned.has(path))
+  if (stuck === undefined) return ok()
+  return fail(
+    'refused',
+    `cannot replace ${toText(stuck)}: it is or contains a mount point, backups or displaced files`,
+    {
+      hint: 'Unmount it or move it elsewhere, and run the same command again',
+    },
+  )
+}
+
+/** Returns the directory whose `DISPLACED_FOLDER` a path can be renamed into. It is beside the root if possible. */
+export function baseOf(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
+  const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!
+  const boundary = innermost(parentOf(path), boundaries)
+  if (boundary !== undefined && isWithin(boundary, top)) return boundary
+  return hasUsableParent || path === top ? parentOf(top) : top
+}
+
+/** The devices of these directories reveal a subvolume at or above a root. */
+function parentsToInspect(roots: readonly Root[]): ByteString[] {
+  const parents = roots.flatMap(({path, top}) =>
+    [...upwardsFrom(path)].filter((folder) => folder !== path && isWithin(folder, parentOf(top))).reverse(),
+  )
+  return [...new Set(parents)]
+}
+
+function addWithParents(path: ByteString, paths: Set<ByteString>): void {
+  for (const folder of upwardsFrom(path)) {
+    if (paths.has(folder)) return
+    paths.add(detached(folder))
+  }
+}
+
+/** @param paths each directory directly before its contents */
+function topmost(paths: readonly ByteString[]): ByteString[] {
+  const found: ByteString[] = []
+  for (const path of paths) if (found.length === 0 || !isWithin(path, found.at(-1)!)) found.push(path)
+  return found
+}
+
+/** Bind mounts count, too: they may have the same device as their parent. */
+function mountPointsIn(table: string): ByteString[] {
+  const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
+  return table.split('\n').flatMap((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape) ?? [])
+}

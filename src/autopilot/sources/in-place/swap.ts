@@ -1,0 +1,124 @@
+import {okAsync} from 'neverthrow'
+import {DISPLACED_FOLDER} from '../../catalog/metadata.js'
+import type {Async} from '../../catalog/payload.js'
+import {isWithin} from '../../programs/paths.js'
+import type {ByteString} from '../../programs/tar-format.js'
+import {quote, runScript} from './host.js'
+import {baseOf, type Site, type Survey} from './survey.js'
+import {parentOf, rebase} from './tree.js'
+
+/** How many files one command names. */
+const MAX_NAMES = 200
+
+/** Enters a directory unless a symbolic link leads there. Later commands use relative names, so no link can redirect them. */
+export const ENTER = `enter() {
+  cd -P -- "$1"
+  [ "$PWD" = "$1" ] || { printf '%s is behind a symbolic link\\n' "$1" >&2; exit 1; }
+}`
+
+/** Only root can move a read-only directory, or files in it. The attributes are set again afterwards. */
+const MOVE = `unlock() {
+  [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
+}
+move() {
+  target=$1; shift
+  for name; do unlock "$name"; done
+  mv -t "$target" -- "$@"
+}
+displace() {
+  target=$1; shift
+  for name; do
+    shift
+    if [ -e "$name" ] || [ -L "$name" ]; then set -- "$@" "$name"; fi
+  done
+  [ $# != 0 ] || return 0
+  [ -d "$target" ] || mkdir -p -- "$target"
+  move "$target" "$@"
+}`
+
+/**
+ * Creates and enters the private folder in a directory. A container that changes the owner of all of its files may have taken it
+ * over. Some filesystems have no owners or modes.
+ */
+export const OPEN_STORE = `open_store() {
+  [ -d "$1" ] || mkdir -p -- "$1"
+  enter "$1"
+  [ -e ${DISPLACED_FOLDER} ] || [ -L ${DISPLACED_FOLDER} ] || mkdir -m 700 ${DISPLACED_FOLDER}
+  enter "\${1%/}/${DISPLACED_FOLDER}"
+  { chown "$(id -u)" . && chmod 00700 . && setfacl -b .; } 2>/dev/null || :
+}`
+
+export interface Moves {
+  /** Names the folders that receive the displaced files. */
+  readonly id: string
+  readonly displaced: readonly ByteString[]
+  /** For each path, the file on the same filesystem that takes its place. Both have the same name. */
+  readonly incoming: ReadonlyMap<ByteString, ByteString>
+}
+
+/** Returns a folder in the `DISPLACED_FOLDER` of a directory. */
+export function storeIn(base: ByteString, name: string): ByteString {
+  return rebase(`/${DISPLACED_FOLDER}/${name}`, '/', base)
+}
+
+/** Returns where a path is after it was displaced. */
+export function displacedPath(path: ByteString, base: ByteString, id: string): ByteString {
+  return rebase(path, base, storeIn(base, id))
+}
+
+/** Creates the folders for the displaced files, and returns them. Fails if one exists, so that nothing in it can be overwritten. */
+export function createStores(site: Site, found: Survey, {displaced, id}: Omit<Moves, 'incoming'>): Async<ByteString[]> {
+  const bases = [...new Set(displaced.map((path) => baseOf(path, site.roots, found)))]
+  if (bases.length === 0) return okAsync([])
+  const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
+  const created = runScript(site, 'create a folder for displaced files', [ENTER, OPEN_STORE, ...commands])
+  return created.map(() => bases.map((base) => storeIn(base, id)))
+}
+
+/**
+ * Moves paths aside, and others into their place, only by renaming them. One script does both, one directory at a time, so that a
+ * host can replace the files that it needs for a login. An interruption does not stop it.
+ */
+export function swap(site: Site, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
+  // A path that did not exist during the comparison may have been created since.
+  const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
+  const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
+  function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
+    const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
+    if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
+    const asideOf = (path: ByteString): ByteString => parentOf(displacedPath(path, baseOf(path, site.roots, found), id))
+    for (const [target, group] of groupBy(paths, asideOf))
+      lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
+    const arriving = paths.filter((path) => incoming.has(path))
+    for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
+      const names = group.map((path) => nameOf(path)).join(' ')
+      lines.push(`enter ${quote(source)}`, 'unlock .', `move ${quote(directory)} ${names}`)
+    }
+
+    return lines.join('\n')
+  }
+
+  function* commands(): Generator<ByteString> {
+    yield* [ENTER, MOVE, "trap '' HUP INT TERM"]
+    // Parents come first, so that whatever is in the way of a directory is gone before that directory is entered.
+    for (const directory of [...byDirectory.keys()].sort()) {
+      const paths = byDirectory.get(directory)!
+      for (let start = 0; start < paths.length; start += MAX_NAMES)
+        yield commandFor(directory, paths.slice(start, start + MAX_NAMES))
+    }
+  }
+
+  return runScript({...site, programs: site.programs.lasting()}, `replace the files of ${site.service}`, commands())
+}
+
+export function groupBy<T>(items: Iterable<T>, keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>()
+  for (const item of items) {
+    const key = keyOf(item)
+    const group = groups.get(key) ?? []
+    group.push(item)
+    groups.set(key, group)
+  }
+
+  return groups
+}

@@ -1,0 +1,129 @@
+import {createHash} from 'node:crypto'
+import {extentsOf, type Take, type TarEntry} from '../../programs/tar-entries.js'
+import type {ByteString} from '../../programs/tar-format.js'
+
+/** A prefix of the SHA-256 tells versions of a file apart, and keeps 400,000 checksums small. */
+const CHECKSUM_BYTES = 16
+const ZEROS = Buffer.alloc(2 ** 20)
+
+/** The files beside an SQLite database that belong to it. SQLite would apply them to any other version of the database. */
+export const JOURNAL_SUFFIXES = ['-wal', '-shm', '-journal']
+
+export interface Attributes {
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+  /** Seconds since 1970, as a decimal number without trailing zeros. */
+  readonly mtime: string
+}
+
+/** What a path has to be after a restore. Without attributes, it keeps those that it has. */
+export interface Wanted extends Partial<Attributes> {
+  readonly type: string
+  readonly size?: number
+  /** The size without holes. */
+  readonly dataBytes?: number
+  /** The checksum of a file, or the target of a symbolic link. Absent if it is unknown. */
+  readonly content?: string | undefined
+  /** The extended attributes and ACLs of the `TarEntry`, as JSON. */
+  readonly extended?: string | undefined
+  /** Equal for all names of a file with hard links. */
+  linkGroup?: string | undefined
+  /** Set if the path is replaced as a whole, whatever is there. */
+  isForced?: true
+  /** The result of the latest comparison with the host. */
+  state: 'different' | 'missing' | 'same'
+}
+
+export type Tree = Map<ByteString, Wanted>
+
+/** One of the paths that a restore makes equal to the backup. */
+export interface Root {
+  /** The path in the backup. */
+  readonly stored: ByteString
+  /** The path on the host, as the config file and its patterns name it. */
+  readonly name: ByteString
+  /** The path on the host, without symbolic links above it. */
+  readonly path: ByteString
+  /** The folder of the service that contains `path`, and often equals it. */
+  readonly top: ByteString
+  /** False if displaced files cannot be stored beside `top`. */
+  readonly hasUsableParent: boolean
+}
+
+/** The part of a host that a restore works on. */
+export interface Scope {
+  readonly roots: readonly Root[]
+  /** Paths that are neither read, moved nor written. */
+  readonly protectedPaths: readonly ByteString[]
+  /** Directories that a database is loaded into. No pattern keeps a file in them. */
+  readonly dataDirectories: readonly ByteString[]
+  /** The patterns from the config file. */
+  readonly exclude: readonly string[]
+}
+
+export function parentOf(path: ByteString): ByteString {
+  return path.slice(0, path.lastIndexOf('/')) || '/'
+}
+
+/** Returns a path, and then the directories above it. */
+export function* upwardsFrom(path: ByteString): Generator<ByteString> {
+  for (let current = path; current !== '/'; current = parentOf(current)) yield current
+  yield '/'
+}
+
+/** Returns the path itself or the closest directory above it that is in a set. */
+export function innermost(path: ByteString, folders: {has(path: ByteString): boolean}): ByteString | undefined {
+  for (const folder of upwardsFrom(path)) if (folders.has(folder)) return folder
+  return undefined
+}
+
+/** Returns where a path within the folder `from` is if that folder is at `to`. */
+export function rebase(path: ByteString, from: ByteString, to: ByteString): ByteString {
+  if (from === to) return path
+  if (path === from) return to
+  return (to === '/' ? '' : to) + path.slice(from === '/' ? 0 : from.length)
+}
+
+/** True for an absolute path without empty names, `.` and `..`. */
+export function isPlainPath(path: string): boolean {
+  return path === '/' || (path.startsWith('/') && !/\/\.{0,2}(?:\/|$)|\0/.test(path))
+}
+
+/** Returns the database to which a file would belong if it were a journal of SQLite. */
+export function databaseOf(path: ByteString): ByteString | undefined {
+  const suffix = JOURNAL_SUFFIXES.find((candidate) => path.endsWith(candidate))
+  return suffix && path.slice(0, -suffix.length)
+}
+
+/** Copies a string. A substring would keep the whole chunk in memory from which it was cut. */
+export function detached(text: ByteString): ByteString {
+  return Buffer.from(text, 'latin1').toString('latin1')
+}
+
+export function normalTime(seconds: string): string {
+  return seconds.includes('.') ? seconds.replace(/\.?0*$/, '') : seconds
+}
+
+export function shortChecksum(sha256: Buffer): string {
+  return sha256.toString('latin1', 0, CHECKSUM_BYTES)
+}
+
+/** Reads the contents of a file from an archive. Returns their checksum, in which holes count as zeros, and their size without holes. */
+export async function measure(entry: TarEntry, take: Take): Promise<{content: string; dataBytes: number}> {
+  const hash = createHash('sha256')
+  let position = 0
+  let dataBytes = 0
+  for (const [offset, length] of [...extentsOf(entry), [entry.size, 0] as const]) {
+    for (; position < offset; position += ZEROS.length) hash.update(ZEROS.subarray(0, offset - position))
+    for await (const chunk of take(length)) {
+      hash.update(chunk)
+      // restic does not record holes, but it restores zeros as holes.
+      if (!ZEROS.subarray(0, chunk.length).equals(chunk)) dataBytes += chunk.length
+    }
+
+    position = offset + length
+  }
+
+  return {content: shortChecksum(hash.digest()), dataBytes}
+}

@@ -1,0 +1,155 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {withCleanup, type Async} from '../../catalog/payload.js'
+import type {UndoableRestore} from '../../catalog/restorer.js'
+import {removeScratchContainer} from '../../databases/containers.js'
+import {Shell} from '../../databases/shell.js'
+import type {Chunks} from '../../programs/streams.js'
+import {ARCHIVE_END, encodeHeader, padding} from '../../programs/tar-entries.js'
+import {toBytes, toText, type ByteString} from '../../programs/tar-format.js'
+import {newRunId} from '../../settings/run.js'
+import {setAttributes} from './attributes.js'
+import {metadataProgram, privateFile, unpack, withHostFolder} from './contents.js'
+import {queryScript, quote, runScript} from './host.js'
+import {Journal, treeBefore, type Attempt} from './journal.js'
+import {countDisplaced, type Outcome} from './report.js'
+import {discardStaged} from './staging.js'
+import {checkDatabasesClosed, stepsOf, whileStopped, type Context, type Steps} from './steps.js'
+import {checkMovable, survey, type Site} from './survey.js'
+import {createStores, swap} from './swap.js'
+import {parentOf} from './tree.js'
+
+const EXISTS = String.raw`exists() { if [ -e "$1" ] || [ -L "$1" ]; then printf 'yes\0'; else printf 'no\0'; fi; }`
+const NOTHING: Outcome = {displaced: [], canUndo: false, databases: [], warnings: []}
+
+/** Returns the restore that an undo would revert. Fails with `not-found` if there is none, or if its displaced files are gone. */
+export function lastRestore(context: Context): Async<UndoableRestore> {
+  const {autopilot, service} = context
+  return safeTry(async function* () {
+    const attempts = yield* new Journal(autopilot, service).latest()
+    const [first, last] = [attempts[0], attempts.at(-1)]
+    if (first === undefined || last === undefined)
+      return fail('not-found', `no restore in place of ${service.name} can be undone`)
+    const stores = attempts.flatMap((attempt) => attempt.stores)
+    const found = yield* existing(siteOf(context, last), stores)
+    const deleted = stores.find((store) => !found.has(store))
+    if (deleted !== undefined)
+      return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
+    // Attempts at different parts have no common path to report.
+    const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
+    return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
+  })
+}
+
+/**
+ * Puts back the files that a restore has displaced. The restored files, and all that were added since, are moved aside in turn.
+ * Can be repeated after an interruption. Fails with a `RestoreFailure`.
+ */
+export function undoRestore(context: Context, id: string): Async<Outcome> {
+  const {autopilot, service} = context
+  const journal = new Journal(autopilot, service)
+  return journal.latest().andThen((attempts) => {
+    const [first] = attempts
+    // An undo that was interrupted at its very end must not revert the restore before.
+    if (first?.id !== id)
+      return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
+    const site = siteOf(context, first)
+    const stores: ByteString[] = []
+    let hasChanged = false
+    const revertAll = (): Async<void> =>
+      safeTry(async function* () {
+        const directories = attempts.flatMap(({scope}) => scope.dataDirectories)
+        // The scratch server of a killed restore is still running.
+        const host = new Shell(site.programs, site.host, undefined)
+        for (const directory of directories) await removeScratchContainer(toText(directory), host)
+        yield* checkDatabasesClosed(site, directories)
+        hasChanged = true
+        for (const attempt of attempts.toReversed()) {
+          yield* revert(siteOf(context, attempt), attempt, newRunId(autopilot.timing.now(), Math.random), stores)
+          if (attempt !== first) yield* journal.removeLast()
+        }
+
+        return ok()
+      })
+
+    return withHostFolder(site, service.name, (folder) =>
+      safeTry(async function* () {
+        const steps = yield* stepsToUndo(
+          context,
+          attempts.find(({part}) => part === undefined),
+          folder,
+        )
+        const {warnings} = yield* whileStopped(service.name, steps, revertAll, () => hasChanged)
+        yield* journal.removeLast()
+        await removeEmptyStores(
+          site,
+          attempts.flatMap((attempt) => attempt.stores),
+        )
+        return ok({...NOTHING, displaced: yield* countDisplaced(site, stores), warnings})
+      }),
+    )
+  })
+}
+
+function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}: Attempt): Site {
+  return {...scope, host, programs, service: name}
+}
+
+/**
+ * The service is started as it was before the restore. If it did not exist then, it stays stopped.
+ * @param attempt absent if only parts were restored, for which the service is not stopped
+ */
+function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): Async<Steps> {
+  if (attempt === undefined)
+    return okAsync({roots: new Map(), stopsService: false, stop: () => okAsync(), start: () => okAsync([])})
+  const {description, paths} = attempt
+  const site = siteOf(context, attempt)
+  async function* archive(): Chunks {
+    for (const [name, text] of description ?? []) {
+      const data = Buffer.from(text)
+      yield* [encodeHeader(privateFile(toBytes(`/${name}`), data.length)), data, padding(data.length)]
+    }
+
+    yield ARCHIVE_END
+  }
+
+  return unpack(archive(), metadataProgram(folder, site), site)
+    .andThen(() => stepsOf(context, {metadata: {folder, host: site.host}, storedPaths: paths}))
+    .map((steps) => (description === undefined ? {...steps, start: () => okAsync([])} : steps))
+}
+
+/** @param stores receives the folders with the files that this moves aside */
+function revert(site: Site, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
+  return safeTry(async function* () {
+    const tree = treeBefore(attempt)
+    // The attempt may have been killed before it moved a path, or an earlier undo may have moved it back.
+    const stored = yield* existing(
+      site,
+      attempt.displaced.map(([, to]) => to),
+    )
+    const incoming = new Map(attempt.displaced.filter(([, to]) => stored.has(to)))
+    for (const path of incoming.keys()) tree.get(path)!.isForced = true
+    const found = yield* survey(site, tree, () => true)
+    const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
+    yield* checkMovable(replaced, found)
+
+    const displaced = [...found.extras, ...replaced]
+    stores.push(...(yield* createStores(site, found, {id, displaced})))
+    yield* withCleanup(swap(site, found, {id, displaced, incoming}), async () => discardStaged(site, found))
+    return setAttributes(site, tree, found.isSuperuser)
+  })
+}
+
+function existing(site: Site, paths: readonly ByteString[]): Async<ReadonlySet<ByteString>> {
+  const commands = paths.map((path) => `exists ${quote(path)}`)
+  return queryScript(site, 'find the displaced files', [EXISTS, ...commands]).map(
+    (answers) => new Set(paths.filter((_, index) => answers[index] === 'yes')),
+  )
+}
+
+function removeEmptyStores(site: Site, stores: readonly ByteString[]): Async<void> {
+  const commands = stores.map(
+    (store) => `find ${quote(store)} -type d -empty -delete && rmdir ${quote(parentOf(store))} || :`,
+  )
+  return runScript(site, 'clean up', commands)
+}

@@ -1,0 +1,54 @@
+import {failure, type Failure} from '../../domain/failure.js'
+import {shortBackupId} from '../catalog/selection.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import type {RollbackPoint} from '../settings/update.js'
+import type {RestoredData} from './rollbacks.js'
+
+export function notInstalled(name: string, problem: string, wayBack: RollbackPoint | undefined): Failure {
+  return failure('task-failed', `the update of ${name} failed, but it still works: ${problem}`, {
+    hint:
+      wayBack === undefined
+        ? `To try again: homelab autopilot update ${name}`
+        : `To undo what was installed: homelab autopilot rollback ${name}`,
+  })
+}
+
+export function rolledBack(name: string, problem: string, restored: RestoredData | undefined): Failure {
+  const message = `${name} did not work after its update, which was undone: ${problem}`
+  const hint = `To see what is available: homelab autopilot update ${name} --check`
+  if (restored === undefined) return failure('rolled-back', message, {hint})
+  const why = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
+  return failure('rolled-back', `${message}. ${why}`, {
+    hint: restored.summary.replaceAll('\n', '\n  '),
+    details: {restored},
+  })
+}
+
+export function cannotUndo(service: ServiceSettings, problem: string): Failure {
+  return failure(
+    'rollback-failed',
+    `${service.name} does not work after its update, and there is nothing to return to: ${problem}`,
+    {hint: `Repair it by hand. ${restoreHint(service)}`},
+  )
+}
+
+export function undoneTooLate(name: string, problem: string, {time}: RollbackPoint): Failure {
+  return failure(
+    'rollback-failed',
+    `${name} does not work after its update of ${new Date(time).toISOString()}, which was not undone: ${problem}`,
+    {hint: `To undo it, and lose what was stored since then: homelab autopilot rollback ${name}`},
+  )
+}
+
+export function notUndone(service: ServiceSettings, problem: string, {hint, message}: Failure): Failure {
+  const namesBackup = hint?.includes(`backup restore ${service.name} `) === true
+  return failure(
+    'rollback-failed',
+    `${service.name} does not work after its update (${problem}), and undoing that failed: ${message}`,
+    {hint: namesBackup ? hint : [hint, restoreHint(service)].filter(Boolean).join('. ')},
+  )
+}
+
+function restoreHint({name}: ServiceSettings): string {
+  return `To restore its last backup: homelab autopilot backup restore ${name} --in-place`
+}

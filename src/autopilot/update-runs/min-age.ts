@@ -1,0 +1,44 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {isBlind, minAgeOf, type AvailableUpdate, type Installer} from '../settings/update.js'
+import {isSightingOf} from '../updates/age.js'
+
+const UNKNOWN_AGE = 'its age is unknown. Set update.check, or set update.min_age to 0s'
+
+/**
+ * Looks for updates, records when each was first seen, and marks those that are too new as `waiting`. Fails like the installer.
+ * @param ignoresAge true if nothing has to wait
+ */
+export function findUpdates(
+  {settings, state, timing}: Autopilot,
+  service: ServiceSettings,
+  installer: Installer,
+  ignoresAge = false,
+): Async<readonly AvailableUpdate[]> {
+  const {name, update} = service
+  const minAgeMs = ignoresAge ? 0 : minAgeOf(update, settings.updates)
+  return safeTry(async function* () {
+    const found = yield* await installer.available()
+    if (isBlind(update)) {
+      const waiting = found.map((entry): AvailableUpdate => ({...entry, state: 'waiting', reason: UNKNOWN_AGE}))
+      return ok(minAgeMs > 0 ? waiting : found)
+    }
+
+    const now = timing.now()
+    const securityMinAgeMs = Math.min(minAgeMs, update?.securityMinAgeMs ?? settings.updates.securityMinAgeMs ?? 0)
+    // A time from a clock that was ahead would delay the update by that much.
+    const sightings = state.sightings(name).map((seen) => ({...seen, firstSeen: Math.min(seen.firstSeen, now)}))
+    const rule = {now, minAgeMs, securityMinAgeMs, sightings}
+    const aged = yield* await installer.applyAge(found, rule)
+    state.setSightings(name, aged.sightings)
+    return ok(aged.updates)
+  })
+}
+
+/** Forgets when installed updates were first seen, because a script may describe its next update with the same words. */
+export function forgetSightings({state}: Autopilot, service: string, installed: readonly AvailableUpdate[]): void {
+  const remaining = state.sightings(service).filter((seen) => !installed.some((update) => isSightingOf(update, seen)))
+  state.setSightings(service, remaining)
+}

@@ -1,0 +1,38 @@
+import {okAsync} from 'neverthrow'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import {BackupRuns} from '../jobs/backup.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {minAgeOf, type AvailableUpdate} from '../settings/update.js'
+import {isBackedUpFirst, needsBackup} from './update-backups.js'
+
+/** What an update of a service would do, for `--dry-run`. */
+export interface UpdatePreview {
+  readonly service: string
+  readonly strategy?: string
+  /** Where the service would be backed up first. `false` for a Compose project that is updated without a backup. */
+  readonly backupTo?: string | false
+  readonly minAgeSeconds: number
+  /** What the last check found. A new check would download images and package lists. */
+  readonly updates: readonly AvailableUpdate[]
+}
+
+/** Describes an update without changing anything. Fails if the backup before it could not be made. */
+export function previewUpdate(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  ignoresAge = false,
+): Async<UpdatePreview> {
+  const {name, update} = service
+  const preview = {
+    service: name,
+    ...(update !== undefined && {strategy: update.strategy}),
+    minAgeSeconds: ignoresAge ? 0 : Math.ceil(minAgeOf(update, autopilot.settings.updates) / 1000),
+    updates: autopilot.state.updates().get(name) ?? [],
+  }
+  if (!isBackedUpFirst(service)) return okAsync(needsBackup(service) ? {...preview, backupTo: false} : preview)
+  return autopilot
+    .part(BackupRuns)
+    .preview(service)
+    .map(({destination}) => ({...preview, backupTo: destination}))
+}

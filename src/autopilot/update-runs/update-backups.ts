@@ -1,0 +1,100 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import {isTrusted, shortBackupId, type Backup} from '../catalog/selection.js'
+import {BackupRuns} from '../jobs/backup.js'
+import {knownBackups} from '../jobs/backups.js'
+import {CONTENT_FINDINGS} from '../jobs/inspect.js'
+import {RestoreRuns} from '../jobs/restore.js'
+import type {RunOptions, RunResult} from '../runs/service-runs.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {targetsOf} from '../settings/target.js'
+
+/** True if an update does not save the data of a service by itself, as a snapshot does. */
+export function needsBackup({update}: ServiceSettings): boolean {
+  return update?.strategy === 'compose'
+}
+
+export function isBackedUpFirst(service: ServiceSettings): boolean {
+  return needsBackup(service) && service.backup && service.update?.backup !== false
+}
+
+/** Returns the command that restores the backup from before an update. */
+export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
+  return `homelab autopilot backup restore ${name} --in-place --backup ${shortBackupId(id)}`
+}
+
+/**
+ * Makes and restores the backups from before updates. Each backup or restore is an ordinary run of its own, which works under the
+ * lock of its `parent`, the update or rollback.
+ */
+export class UpdateBackups {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /** Backs up a service. Fails like a backup, or with `refused` if the backup does not protect all data. */
+  async make(parent: string, service: ServiceSettings, {signal}: RunOptions): Promise<Result<Backup, Failure>> {
+    const {catalog, state} = this.autopilot
+    const {name} = service
+    const backups = this.autopilot.part(BackupRuns)
+    const backupRun = backups.plan([service])
+    state.setProgress(parent, name, {backupRun})
+    const made = onlyResult(await backups.resume(backupRun, {accept: false, parallel: 1, parent, signal}))
+    if (made.isErr())
+      return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})
+
+    const problems = catalog
+      .openFindings(name)
+      .filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+      .map(({message}) => message)
+    const backup = this.find(parent, service)
+    if (backup !== undefined && problems.length === 0) return ok(backup)
+    const reason = problems.join('; ') || 'the new backup could not be verified'
+    return fail('refused', `${name} was not updated, because its backup does not protect its data: ${reason}`, {
+      hint: 'For the next steps: homelab autopilot status. To update without a backup, set update.backup to false',
+    })
+  }
+
+  /** Completes the backup of an interrupted update, which may have left containers paused or stopped. */
+  async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
+    const backupRun = this.autopilot.state.step(parent, name)?.result?.['backupRun']
+    if (typeof backupRun !== 'string') return
+    await this.autopilot.part(BackupRuns).resume(backupRun, {accept: false, parallel: 1, parent, signal})
+  }
+
+  /** Returns the backup from before an update, if the catalog has an intact replica of it. */
+  find(updateRun: string, service: ServiceSettings): Backup | undefined {
+    const {autopilot} = this
+    const backupRun = autopilot.state.step(updateRun, service.name)?.result?.['backupRun']
+    if (backupRun === undefined) return undefined
+    return targetsOf(autopilot.settings, service)
+      .flatMap((target) => knownBackups(autopilot, target))
+      .find((backup) => backup.run === backupRun && isTrusted(backup))
+  }
+
+  /** Checks and records a restore in place, and returns its run. Fails if the backup cannot be restored in place. */
+  planRestore(service: ServiceSettings, backup: Backup): Async<string> {
+    const restores = this.autopilot.part(RestoreRuns)
+    const order = {from: backup, inPlace: true}
+    return restores.preview(service, order, true).map(() => restores.order(service, order))
+  }
+
+  /** Performs or completes a restore, and returns its summary, which says where the replaced data is. */
+  restore(parent: string, {name}: ServiceSettings, run: string, {signal}: RunOptions): Async<string> {
+    const {autopilot} = this
+    return safeTry(async function* () {
+      const {results} = yield* await autopilot.part(RestoreRuns).resume(run, {parallel: 1, parent, signal})
+      for (const result of results) if (!result.ok) return err(result.error)
+      // Another process may have ended the restore in the meantime.
+      const {outcome, result = {}} = autopilot.state.step(run, name) ?? {}
+      return outcome === 'ok' ? ok(String(result['summary'])) : fail('task-failed', String(result['message']))
+    })
+  }
+}
+
+function onlyResult<T>(done: Result<RunResult<T>, Failure>): Result<T, Failure> {
+  return done.andThen(({results: [result]}) => {
+    if (result === undefined) return fail('interrupted', 'interrupted')
+    return result.ok ? ok(result.value) : err(result.error)
+  })
+}

@@ -1,0 +1,322 @@
+import {err, ok, type Result} from 'neverthrow'
+import {leftOutText} from '../settings/component.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {
+  isBlind,
+  minAgeOf,
+  type Applied,
+  type AvailableUpdate,
+  type Updater,
+  type RollbackPoint,
+} from '../settings/update.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {Outbox} from '../channels/outbox.js'
+import {Updaters} from '../services/updaters.js'
+import type {Step} from '../state/state.js'
+import {isInstallable, leftTexts, unreadFailure, updatesText} from '../updates/found.js'
+import {HELPER_COMMAND} from '../updates/helper-script.js'
+import {counted} from '../../domain/text/lines.js'
+import {failureText, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {findUpdates, forgetSightings} from './min-age.js'
+import {CheckedChanges, type Return} from './rollbacks.js'
+import {cannotUndo, notInstalled, notUndone, rolledBack, undoneTooLate} from './failures.js'
+import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
+
+export interface UpdateOptions extends RunOptions {
+  /** True to install updates that are newer than `min_age`. */
+  readonly ignoresAge?: boolean
+}
+
+export interface UpdateResult {
+  readonly service: string
+  readonly run: string
+  /** The installed updates; empty if there were none. */
+  readonly updates: readonly AvailableUpdate[]
+  /** The snapshot or images from before the update. They are deleted after `updates.keep_snapshot`. */
+  readonly wayBack?: string
+  /** ID of the backup that was made just before the update, and the run that made it. */
+  readonly backup?: string
+  readonly backupRun?: string
+  /** The updates that are newer than `min_age`. */
+  readonly waiting?: readonly AvailableUpdate[]
+  readonly warnings?: readonly string[]
+}
+
+/** State that is recorded before each phase, so that another process can continue the run. */
+interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<Return, 'restore'> {
+  readonly phase: 'apply' | 'validate' | Return['phase']
+  readonly updates: readonly AvailableUpdate[]
+  readonly wayBack?: RollbackPoint
+  readonly warnings?: readonly string[]
+  /** True if nothing but `updates` may be installed. */
+  readonly isLimited?: boolean
+  /** True if the update script had nothing to install. */
+  readonly isUnchanged?: boolean
+  /** When the installation began, in ms since 1970. Absent in runs of older versions. */
+  readonly begunAt?: number
+  /** The problem because of which the update has to be undone. */
+  readonly problem?: string
+}
+
+/** If an update was interrupted for longer, it is not undone automatically, because too much new data would be lost. */
+const LATEST_UNDO_MS = 2 * 3_600_000
+const RECENT_STEPS = 50
+const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
+
+/** Runs that update services. If a service does not work afterwards, its update is undone. */
+export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
+  protected readonly kind = 'update'
+  protected override readonly canRepeat = true
+
+  /** Looks for updates of a service, and sends a notification if there are new ones. */
+  async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const {name, update} = service
+    if (update?.strategy === 'script' && update.check === undefined) {
+      return fail('not-supported', `cannot check ${name} for updates: its update script has no check command`, {
+        hint: 'Set update.check to a command that prints the available updates',
+      })
+    }
+
+    if (isBlind(update))
+      return ok([
+        {name: HELPER_COMMAND, state: 'not checked', reason: 'it cannot list updates without installing them'},
+      ])
+
+    const updater = await this.autopilot.part(Updaters).of(service)
+    const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
+    return available.andThen((found) => {
+      this.tell(name, found)
+      const unread = unreadFailure(found)
+      return unread !== undefined && found.every(({state: of}) => of === 'out of reach') ? err(unread) : ok(found)
+    })
+  }
+
+  /** Records what is available, and sends a notification if any of that is new. Waiting updates are announced once they are old enough. */
+  private tell(name: string, found: readonly AvailableUpdate[]): void {
+    const {state} = this.autopilot
+    const known = found.filter(({state: of}) => of !== 'on hold' && of !== 'phased' && of !== 'not checked')
+    const updates = known.filter(({state: of}) => of === undefined)
+    const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...leftTexts(known)]
+    state.transaction(() => {
+      if (state.putUpdates(name, known)) this.autopilot.part(Outbox).queue('update_available', name, texts.join('\n'))
+    })
+  }
+
+  /** Deletes expired snapshots or images of earlier updates. */
+  async tidy(service: ServiceSettings): Promise<void> {
+    const updater = await this.autopilot.part(Updaters).of(service)
+    if (updater.isOk()) await this.forgetOld(updater.value)
+  }
+
+  protected notice(result: Result<UpdateResult, Failure>): Notice | undefined {
+    return result.match(
+      ({updates, warnings = []}): Notice | undefined =>
+        updates.length === 0
+          ? undefined
+          : {event: 'update_success', text: [updatesText(updates), ...warnings].join('\n')},
+      (failed) => ({
+        event: failed.kind === 'rolled-back' ? 'rollback_executed' : 'update_failed',
+        text: failureText(failed),
+      }),
+    )
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    options: UpdateOptions,
+    {result: before}: Step,
+  ): Promise<Result<UpdateResult, Failure>> {
+    const {state} = this.autopilot
+    const {name} = service
+    const made = await this.autopilot.part(Updaters).of(service)
+    if (made.isErr()) return err(made.error)
+    const updater = made.value
+    const known = before !== undefined && 'phase' in before ? (before as unknown as Progress) : undefined
+    const begun = known === undefined ? await this.begin(run, service, updater, options) : ok(known)
+    if (begun.isErr()) return err(begun.error)
+    if (!('phase' in begun.value)) return ok(begun.value)
+    let progress = begun.value
+    const enter = (next: Progress, text: string): void => {
+      progress = next
+      state.setProgress(run, name, next)
+      options.onPhase?.(`${name}: ${text}`)
+    }
+
+    if (progress.phase === 'apply') {
+      enter(progress, `install ${counted(progress.updates.length, 'update')}`)
+      const applied = await updater.apply(run, known !== undefined, progress.isLimited ? progress.updates : undefined)
+      if (options.signal.aborted) return fail('interrupted', 'interrupted')
+      progress = afterInstalling(progress, applied)
+    }
+
+    if (progress.phase === 'validate') {
+      enter(progress, 'check whether it works')
+      const problem = await this.settle(name, updater, options.signal)
+      if (options.signal.aborted) return fail('interrupted', 'interrupted')
+      const {problem: failed, wayBack} = progress
+      if (problem === undefined) {
+        // The update failed, but the service still works. A rollback would only delete data that it has stored since.
+        return failed === undefined
+          ? ok(await this.finish(run, name, updater, progress))
+          : err(notInstalled(name, failed, wayBack))
+      }
+
+      progress = {...progress, phase: 'rollBack', problem: failed === undefined ? problem : `${problem} (${failed})`}
+    }
+
+    return err(await this.undo(run, service, updater, progress, options))
+  }
+
+  /** Records a successful update, and returns its result. */
+  private async finish(run: string, name: string, updater: Updater, progress: Progress): Promise<UpdateResult> {
+    const {state} = this.autopilot
+    const {backup, backupRun, isUnchanged = false, updates, waiting = [], warnings, wayBack} = progress
+    const left = (state.updates().get(name) ?? []).filter(
+      (update) => !isInstallable(update) && update.state !== 'waiting',
+    )
+    state.putUpdates(name, [...left, ...waiting])
+    forgetSightings(this.autopilot, name, updates)
+    // Otherwise, `rollback` would return to this snapshot instead of the one from before the last real update.
+    if (isUnchanged && wayBack !== undefined) await updater.forget(wayBack)
+    return {
+      service: name,
+      run,
+      updates,
+      ...defined({wayBack: isUnchanged ? undefined : wayBack?.id, backup, backupRun, warnings}),
+      ...(waiting.length > 0 && {waiting}),
+    }
+  }
+
+  /** Rolls a failed update back, and returns the failure that describes the outcome. */
+  private async undo(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    progress: Progress,
+    options: RunOptions,
+  ): Promise<Failure> {
+    const {name} = service
+    const {problem = '', wayBack} = progress
+    if (wayBack === undefined) return cannotUndo(service, problem)
+    const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
+    const isLate = this.autopilot.timing.now() - (progress.begunAt ?? wayBack.time) > LATEST_UNDO_MS
+    if (isLate && phase === 'rollBack' && progress.restore === undefined) return undoneTooLate(name, problem, wayBack)
+    options.onPhase?.(`${name}: undo the update`)
+    const confirmRestore = async (): Promise<boolean> => !isLate
+    const back = await this.rollBackTo(
+      run,
+      service,
+      updater,
+      {...progress, phase, wayBack},
+      {...options, confirmRestore},
+    )
+    if (options.signal.aborted) return failure('interrupted', 'interrupted')
+    return back.match(
+      (restored) => rolledBack(name, problem, restored),
+      (failed) => notUndone(service, problem, failed),
+    )
+  }
+
+  /** Saves the present state if there are updates and the service works. Returns the result if there is nothing to install. */
+  private async begin(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    options: UpdateOptions,
+  ): Promise<Result<Progress | UpdateResult, Failure>> {
+    const {autopilot} = this
+    const {ignoresAge = false, isScheduled = false, onPhase} = options
+    const {name} = service
+    const backups = autopilot.part(UpdateBackups)
+    await backups.finishInterrupted(run, service, options)
+    onPhase?.(`${name}: look for updates`)
+    const available = await findUpdates(autopilot, service, updater, ignoresAge)
+    if (available.isErr()) return err(available.error)
+    await this.forgetOld(updater)
+    const found = available.value
+    const updates = found.filter((update) => isInstallable(update))
+    const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
+    if (isScheduled && updates.length > 0 && this.wasUndone(run, name, updates)) {
+      const warnings = [`skipped after a rollback: ${updatesText(updates)}`]
+      return ok({service: name, run, updates: [], warnings, ...defined({waiting})})
+    }
+
+    if (updates.length === 0) {
+      const unread = unreadFailure(found)
+      if (unread !== undefined) return err(unread)
+      this.tell(name, found)
+      return ok({service: name, run, updates, ...defined({warnings: nonEmpty(leftTexts(found)), waiting})})
+    }
+
+    const problem = await this.problemOf(name, updater)
+    if (problem !== undefined) {
+      return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
+        hint: `Repair it first. To check it: homelab autopilot check ${name}`,
+      })
+    }
+
+    if (isBackedUpFirst(service)) onPhase?.(`${name}: back up`)
+    const made = isBackedUpFirst(service) ? await backups.make(run, service, options) : ok(undefined)
+    if (made.isErr()) return err(made.error)
+    const backup = made.value
+    const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
+    // A package manager reports these again after installing, unless it only sees the allowed versions.
+    const warnings = leftTexts(
+      found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
+    )
+    if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
+    for (const component of backup?.components ?? [])
+      if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
+
+    onPhase?.(`${name}: keep the present state`)
+    const kept = await updater.keep(run)
+    return kept.map((wayBack) => ({
+      phase: 'apply',
+      updates,
+      isLimited,
+      begunAt: autopilot.timing.now(),
+      ...defined({wayBack, waiting, warnings: nonEmpty(warnings), backup: backup?.id, backupRun: backup?.run}),
+    }))
+  }
+
+  /** True if the same updates were undone before, by a run or by a user. */
+  private wasUndone(run: string, name: string, updates: readonly AvailableUpdate[]): boolean {
+    const steps = this.autopilot.state
+      .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
+      .filter((step) => step.run !== run)
+    // Runs that found no updates are ignored.
+    const last = steps.find(({result}) => Array.isArray(result?.['updates']) && result['updates'].length > 0)
+    if (last === undefined || versionsOf(last.result?.['updates'] as AvailableUpdate[]) !== versionsOf(updates))
+      return false
+    return (
+      last.result?.['kind'] === 'rolled-back' ||
+      steps.some((step) => step.run > last.run && 'wayBack' in (step.result ?? {}))
+    )
+  }
+
+  /** Deletes expired snapshots or images. Problems are ignored, because they do not concern the update. */
+  private async forgetOld(updater: Updater): Promise<void> {
+    const {settings, timing} = this.autopilot
+    const old = (await updater.waysBack())
+      .unwrapOr([])
+      .filter(({time}) => timing.now() - time > settings.updates.keepMs)
+    for (const one of old) await updater.forget(one)
+  }
+}
+
+function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
+  if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
+  const {isUnchanged, updates = progress.updates} = applied.value
+  const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings])])
+  return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}
+}
+
+function versionsOf(updates: readonly AvailableUpdate[]): string {
+  return JSON.stringify(updates.map(({available, installed, name}) => [name, installed, available]))
+}
+
+function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {
+  return list.length === 0 ? undefined : list
+}

@@ -1,0 +1,58 @@
+import {stripVTControlCharacters} from 'node:util'
+import {ok, type Result} from 'neverthrow'
+import {dictionary} from '../../domain/dictionary.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {trimmedLines} from '../../domain/text/lines.js'
+import type {Applied} from '../settings/update.js'
+
+/** The Proxmox community scripts install this command. It downloads the application's update script and runs it. */
+export const HELPER_COMMAND = '/usr/bin/update'
+
+/**
+ * Runs the command unattended. `PHS_SILENT` skips its menus. It calls `clear`, which fails without `TERM`, and records versions in
+ * `HOME`. Neither `pct exec` nor `systemd-run` reliably sets those, or a `PATH` with /usr/local.
+ */
+export const HELPER_SCRIPT = `export PHS_SILENT=1 TERM=xterm HOME=/root DEBIAN_FRONTEND=noninteractive
+export PATH="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+${HELPER_COMMAND}`
+
+/** The exit codes with which the scripts decline an unattended update, as in their own `update-apps.sh`. */
+const REFUSALS = dictionary({
+  75: 'this update needs answers. Run update in the console of the container',
+  113: 'the container has fewer cores or less memory than the script requires',
+  114: 'the container has too little free space',
+})
+const MAX_LINE_LENGTH = 500
+// Check marks, crosses and the arrow are escaped, because bundles must be ASCII and the build does not escape patterns.
+const SUCCESS_MARK = /^[\u2713\u2714]/
+const ERROR_MARK = /^[\u2716\u2717]/
+const NEW_VERSION = /Update available: (.+) (\S+) (?:\u2192|->) (\S+)$/
+
+/**
+ * Interprets the exit code and the output of the command. Fails with `task-failed`, also for the two failures after which it exits
+ * with 0: a script that could not be downloaded, and an error message followed by a bare `exit`.
+ */
+export function readHelperResult(code: string, log: string): Result<Applied, Failure> {
+  const lines = trimmedLines(stripVTControlCharacters(log.replaceAll('\r', '\n'))).map((line) =>
+    line.slice(0, MAX_LINE_LENGTH),
+  )
+  const last = lines.length === 0 ? '' : `: ${lines.slice(-3).join('; ')}`
+  const refusal = REFUSALS[code]
+  if (refusal !== undefined) return fail('task-failed', `${HELPER_COMMAND} exited with code ${code}: ${refusal}`)
+  if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} failed with exit code ${code}${last}`)
+  if (lines.every((line) => /^(?:curl|wget):/.test(line)))
+    return fail('task-failed', `${HELPER_COMMAND} could not download its script${last}`)
+  const lastStatus = lines.findLast((line) => SUCCESS_MARK.test(line) || ERROR_MARK.test(line))
+  if (lastStatus !== undefined && ERROR_MARK.test(lastStatus))
+    return fail('task-failed', `${HELPER_COMMAND} reported an error${last}`)
+
+  const updates = lines.flatMap((line) => {
+    const [, name, installed = '', available = ''] = NEW_VERSION.exec(line) ?? []
+    return name === undefined ? [] : {name, installed, available}
+  })
+  if (updates.length > 0) return ok({warnings: [], updates})
+  const isUnchanged =
+    lines.some((line) => /No update (?:available|required)/.test(line)) &&
+    !lines.some((line) => /\b(?:Updated|Upgraded)\b/.test(line))
+  return ok(isUnchanged ? {warnings: [], updates: [], isUnchanged} : {warnings: []})
+}

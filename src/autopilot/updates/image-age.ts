@@ -1,0 +1,72 @@
+import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
+import {waitingUntil} from './age.js'
+
+/** An image of a Compose project, with the IDs of its newest and its earlier version. */
+export interface ChangedImage {
+  readonly name: string
+  readonly newest: string
+  readonly old: string
+}
+
+/** The version label of each image that exists on the host, by image ID. */
+export type ImageVersions = ReadonlyMap<string, string | undefined>
+
+/** Describes a change by its versions, or by its image IDs if the versions do not differ. */
+export function describeImage({name, newest, old}: ChangedImage, versions: ImageVersions): AvailableUpdate {
+  const installed = versions.get(old)
+  const available = versions.get(newest)
+  return installed === undefined || available === undefined || installed === available
+    ? {name, installed: shortId(old), available: shortId(newest)}
+    : {name, installed, available}
+}
+
+/**
+ * Chooses the newest image ID under each name that is old enough, and lists later ones as `waiting`. The sightings of a name are the
+ * running ID, followed by the IDs that the registry has offered since, in order.
+ */
+export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
+  const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
+
+  // Images that move from the same version to the same version are one release, such as Immich's server and its model service.
+  const releaseOf = (image: ChangedImage, {version: id}: Sighting): string => {
+    const {available, installed} = describeImage({...image, newest: id}, versions)
+    return `${installed} ${available}`
+  }
+  const readyAt = (image: ChangedImage, sighting: Sighting): number => {
+    const release = releaseOf(image, sighting)
+    const members = histories.flatMap(
+      (other) => other.offered.find((candidate) => releaseOf(other.image, candidate) === release) ?? [],
+    )
+    return Math.max(sighting.firstSeen, ...members.map(({firstSeen}) => firstSeen)) + rule.minAgeMs
+  }
+
+  const updates: AvailableUpdate[] = []
+  const sightings: Sighting[] = []
+  for (const {image, offered} of histories) {
+    const chosen = offered.findLastIndex((sighting) => readyAt(image, sighting) <= rule.now)
+    const remaining = offered.slice(Math.max(chosen, 0))
+    sightings.push({name: image.name, version: image.old, firstSeen: rule.now}, ...remaining)
+    for (const sighting of remaining) {
+      const update = {...describeImage({...image, newest: sighting.version}, versions), imageId: sighting.version}
+      updates.push(sighting === offered[chosen] ? update : waitingUntil(update, readyAt(image, sighting)))
+    }
+  }
+
+  return {updates, sightings}
+}
+
+/** Returns the images that could replace the running one, oldest first. */
+function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
+  const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
+  const running = history.findIndex(({version}) => version === old)
+  // Someone has installed an image that no check has seen, so the recorded ones might be downgrades.
+  const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
+  const known = later.findIndex(({version}) => version === newest)
+  // If the tag has moved back, the images after it were withdrawn.
+  return known < 0 ? [...later, {name, version: newest, firstSeen: rule.now}] : later.slice(0, known + 1)
+}
+
+/** Shortens the ID of an image as `docker images` does. */
+function shortId(id: string): string {
+  return id.replace('sha256:', '').slice(0, 12)
+}

@@ -69,7 +69,7 @@ function projectOf(name: string, paths: readonly string[]): string {
 export const DOCKER = `case "$*" in
   'compose version' | ps* | 'network ls'*) ;;
   compose*config) for word; do case $word in --project-directory=*) cat "\${word#*=}/compose.yml" ;; esac; done ;;
-  'volume ls --quiet') cd "$data" && for one in */part-*; do echo "\${one%/*}_\${one#*/}"; done ;;
+  'volume ls --quiet') cd "$data" && for part in */part-[1-9]*; do [ ! -d "$part" ] || echo "\${part%/*}_\${part#*/}"; done ;;
   'volume inspect '*) shift 2; all=
     for one; do all="$all,{\\"Name\\": \\"$one\\", \\"Mountpoint\\": \\"$data/\${one%_*}/\${one#*_}\\", \\"Options\\": null}"; done
     echo "[\${all#,}]" ;;

@@ -1,11 +1,13 @@
 import {createHash} from 'node:crypto'
 import {posix} from 'node:path'
-import {ok, okAsync, safeTry} from 'neverthrow'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
+import {failure} from '../../domain/failure.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
 import {parsed} from '../programs/docker/containers.js'
 import {isWithin} from '../programs/paths.js'
-import {Shell} from './shell.js'
+import {failureOfProgram} from '../programs/program.js'
+import {Shell, watchOutput} from './shell.js'
 
 /** A container that ends between the two commands is skipped. Without Docker, or without access to it, there are no containers. */
 const RUNNING = `ids=$(docker ps --quiet 2>/dev/null) && [ -n "$ids" ] || exit 0
@@ -16,8 +18,8 @@ const IDENTIFY = 'for path; do stat -L -c %d:%i -- "$path" 2>/dev/null || echo; 
 
 /** The label of the containers that the autopilot starts for a moment. */
 export const SCRATCH_LABEL = 'homelab.scratch'
-/** If the autopilot is killed, its container ends by itself. */
-const WAIT = 'sleep 172800 & wait'
+/** The container ends with its input, and so also if the autopilot is killed. Until then, the shell reaps orphaned processes. */
+const WAIT = 'echo ready; cat >/dev/null; exit'
 
 const runningSchema = z.array(
   z.object({
@@ -127,11 +129,21 @@ export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id:
       ([source, target]) => `--mount=type=bind,${csvField(`src=${source}`)},${csvField(`dst=${target}`)}`,
     ),
   ]
-  const used = removeScratchContainer(key, host)
-    .andThen(() => host.run('docker run --detach --rm "$@"', {args: [...options, '--', image, '-c', WAIT]}))
-    .andThen(() => use(name))
-  const lasting = new Shell(host.programs.lasting(), host.host, undefined)
-  return withCleanup(used, () => host.programs.finish(Promise.resolve(removeScratchContainer(key, lasting))))
+  const args = ['run', '--interactive', '--rm', ...options, '--', image, '-c', WAIT]
+  const program = {command: 'docker', args, host: host.host}
+  return safeTry(async function* () {
+    await removeScratchContainer(key, host)
+    const running = host.programs.start(program)
+    if (!(await watchOutput(running, 'ready').hasPrinted))
+      return err(failureOfProgram(program, await running.ended) ?? failure('task-failed', `${image} has no shell`))
+    async function remove(): Promise<void> {
+      running.process.stdin.end()
+      await removeScratchContainer(key, host.lasting())
+      await running.ended
+    }
+
+    return ok(yield* withCleanup(use(name), () => host.programs.finish(remove())))
+  })
 }
 
 /** Never fails. */

@@ -1,11 +1,11 @@
 import {err, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Async} from '../catalog/payload.js'
-import {failureOfProgram, type Running} from '../programs/program.js'
+import {failureOfProgram} from '../programs/program.js'
 import type {Consistency} from '../settings/database.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Writer} from './containers.js'
-import type {Shell} from './shell.js'
+import {watchOutput, type Shell} from './shell.js'
 
 /** How long a container may take to shut down cleanly, in seconds. Docker's default of 10 is too short for databases. */
 const STOP_SECONDS = 120
@@ -69,10 +69,10 @@ ${resume} >/dev/null`
   async function run(): Promise<Result<T, Failure>> {
     const running = programs.lasting().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
     const ended = programs.finish(running.ended)
-    const output = watchOutput(running)
+    const output = watchOutput(running, 'interrupted')
     let result: Result<T, Failure> | undefined
     try {
-      if (await output.isInterrupted) result = await work()
+      if (await output.hasPrinted) result = await work()
     } finally {
       running.process.stdin.end('done\n')
     }
@@ -85,16 +85,4 @@ ${resume} >/dev/null`
   }
 
   return new ResultAsync(run())
-}
-
-function watchOutput({ended, process: child}: Running): {isInterrupted: Promise<boolean>; text(): string} {
-  let text = ''
-  const isInterrupted = new Promise<boolean>((resolve) => {
-    child.stdout.setEncoding('utf8').on('data', (piece: string) => {
-      text = (text + piece).slice(-100)
-      if (text.includes('interrupted')) resolve(true)
-    })
-    void ended.then(() => resolve(false))
-  })
-  return {isInterrupted, text: () => text}
 }

@@ -1,6 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import type {Async} from '../catalog/payload.js'
-import type {Programs, RemoteHost} from '../programs/program.js'
+import type {Programs, RemoteHost, Running} from '../programs/program.js'
 
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
@@ -49,4 +49,20 @@ export class Shell {
   onHost(): Shell {
     return new Shell(this.programs, this.host, undefined)
   }
+}
+
+/** Follows the end of a program's output. `hasPrinted` resolves when it contains `word`, or with false when the program ends. */
+export function watchOutput(
+  {ended, process: child}: Running,
+  word: string,
+): {hasPrinted: Promise<boolean>; text(): string} {
+  let text = ''
+  const hasPrinted = new Promise<boolean>((resolve) => {
+    child.stdout.setEncoding('utf8').on('data', (piece: string) => {
+      text = (text + piece).slice(-100)
+      if (text.includes(word)) resolve(true)
+    })
+    void ended.then(() => resolve(false))
+  })
+  return {hasPrinted, text: () => text}
 }

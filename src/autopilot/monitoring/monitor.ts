@@ -150,7 +150,8 @@ export class Monitor {
   private rules(): HealthRules {
     const {settings, timing} = this.autopilot
     const {maintenance, ...thresholds} = settings.monitoring
-    const updating = {services: [...this.autopilot.state.updating()]}
+    const interruptible = settings.services.filter(({consistency}) => consistency !== undefined).map(({name}) => name)
+    const updating = {services: [...this.autopilot.state.updating(interruptible)]}
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,

@@ -289,12 +289,17 @@ export class AutopilotState {
     this.database.run('delete from locks where service = ? and run = ?', what, run)
   }
 
-  /** Returns the services that may be down on purpose: they are being updated, rolled back, upgraded or restored in place. */
-  updating(): Set<string> {
+  /**
+   * Returns the services that may be down on purpose: they are being updated, rolled back, upgraded or restored in place.
+   * @param interruptible services that a backup may pause or stop
+   */
+  updating(interruptible: readonly string[] = []): Set<string> {
     const rows = this.database.all(
       `select locks.service, holder from locks join runs on locks.run = id
         left join steps on steps.run = id and steps.service = locks.service
-        where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')`,
+        where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')
+          or (kind = 'backup' and locks.service in (select value from json_each(?)))`,
+      JSON.stringify(interruptible),
     )
     return new Set(rows.filter((row) => isAlive(String(row['holder']))).map((row) => String(row['service'])))
   }

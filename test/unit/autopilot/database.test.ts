@@ -208,6 +208,13 @@ describe('the fallback of the state database', () => {
     expect([...lists, state.messages.open('health'), problems].flat()).to.deep.equal([])
   })
 
+  it('a service may be down during its backup only if the backup may interrupt it', async () => {
+    const state = stateOf(await open())
+    state.addRun('run', 'backup', ['photos', 'unifi'])
+    for (const name of ['photos', 'unifi']) state.startStep('run', name)._unsafeUnwrap()
+    expect([...state.updating(['unifi', 'wiki'])]).to.deep.equal(['unifi'])
+  })
+
   it('returns to the file with its runs and locks, and keeps what others wrote in the meantime', async () => {
     const database = await open()
     const [state, other] = [stateOf(database), stateOf(await open(false))]

@@ -59,7 +59,7 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
     const revertAll = (): Async<void> =>
       safeTry(async function* () {
         const directories = attempts.flatMap(({scope}) => scope.dataDirectories)
-        // The scratch server of a killed restore is still running.
+        // The scratch server of a killed restore may still be running, if its host has not noticed the lost connection.
         const host = new Shell(site.programs, site.host, undefined)
         for (const directory of directories) await removeScratchContainer(toText(directory), host)
         yield* checkDatabasesClosed(site, directories)

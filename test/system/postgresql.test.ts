@@ -175,10 +175,15 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     const other = newFolder()
     fs.copyFileSync(path.join(data, 'PG_VERSION'), path.join(other, 'PG_VERSION'))
     const lock = fs.readFileSync(path.join(data, 'postmaster.pid'), 'utf8')
-    fs.writeFileSync(path.join(other, 'postmaster.pid'), `1${lock}`)
-    execFileSync('chown', ['-R', String(NOBODY), other])
-    const refused = (await dumper.connect(declaring(PASSWORD, {user: SUPERUSER}), shellFor(other)))._unsafeUnwrapErr()
-    assert.match(refused.message, /uses another data directory/)
+    const refusalWith = async (text: string): Promise<string> => {
+      fs.writeFileSync(path.join(other, 'postmaster.pid'), text)
+      execFileSync('chown', ['-R', String(NOBODY), other])
+      const connected = await dumper.connect(declaring(PASSWORD, {user: SUPERUSER}), shellFor(other))
+      return connected._unsafeUnwrapErr().message
+    }
+    // A copy of the directory has the lock file of the original.
+    assert.match(await refusalWith(lock), /the server is not running/)
+    assert.match(await refusalWith(lock.replace(data, other)), /uses another data directory/)
   })
 
   it('rejects a dump that is cut off after a row that looks like its closing line', async () => {

@@ -97,7 +97,11 @@ export function postgresPrograms(): string {
 }
 
 /** Builds an image that needs `POSTGRES_PASSWORD`, and returns its name. It also has pg_isready, pgbench and amcheck. */
-export function buildPostgresImage(docker: TestDocker, name = 'test-postgres'): string {
+export function buildPostgresImage(
+  docker: TestDocker,
+  name = 'test-postgres',
+  changes: readonly string[] = [],
+): string {
   const bin = postgresPrograms()
   const home = path.dirname(bin)
   const programs = ['postgres', 'initdb', 'psql', 'pg_dump', 'pg_dumpall', 'pg_isready', 'pgbench']
@@ -112,7 +116,7 @@ export function buildPostgresImage(docker: TestDocker, name = 'test-postgres'): 
     user: 'postgres',
     folders: [POSTGRES_DATA, '/var/run/postgresql', '/usr/share/zoneinfo'],
     entrypoint: POSTGRES_ENTRYPOINT,
-    changes: [`ENV PATH=${bin}:/bin PGDATA=${POSTGRES_DATA}`, 'CMD ["postgres"]'],
+    changes: [`ENV PATH=${bin}:/bin PGDATA=${POSTGRES_DATA}`, 'CMD ["postgres"]', ...changes],
   })
 }
 

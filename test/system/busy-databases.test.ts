@@ -114,7 +114,8 @@ describeAsRoot('Backups of busy databases', function () {
     })
     const services = {
       postgres: {
-        image: buildPostgresImage(docker),
+        // Like Bitnami's images, this one does not start as root.
+        image: buildPostgresImage(docker, 'test-postgres', ['USER postgres']),
         environment: {POSTGRES_USER: 'teller', POSTGRES_PASSWORD: 'secret', POSTGRES_DB: 'bank'},
         // The image does not know this user, so the scratch container of a restore does not either.
         user: '1234:1234',

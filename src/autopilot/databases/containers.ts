@@ -119,6 +119,8 @@ export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id:
     `--name=${name}`,
     `--label=${SCRATCH_LABEL}=true`,
     `--network=${usesHostNetwork ? 'host' : 'none'}`,
+    // If the image names another user, Docker gives no capabilities even to commands that run as root.
+    '--user=0:0',
     '--cap-drop=ALL',
     ...['CHOWN', 'DAC_OVERRIDE', 'FOWNER'].map((capability) => `--cap-add=${capability}`),
     '--security-opt=no-new-privileges',

@@ -75,7 +75,7 @@ const TOPICS = [
   ...['text', 'time', 'process', 'output', 'terminal', 'operation'],
   ...['access', 'lookup', 'task', 'shell', 'guest', 'node', 'storage', 'cluster', 'entry'],
   ...['guest-config', 'device', 'placement', 'file', 'create', 'clone', 'template', 'backup', 'snapshot', 'job'],
-  ...['migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
+  ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]
 
 /** The folders of the autopilot. A file imports its own room and those before it. */

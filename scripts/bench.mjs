@@ -3,6 +3,7 @@
  *
  *     npm run bench                      everything
  *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
+ *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- --check           exit 1 if a measurement is over its target
@@ -26,6 +27,7 @@ import {benchPlacement} from './bench-placement.mjs'
 import {benchSimulator} from './bench-simulator.mjs'
 import {benchUpload} from './bench-upload.mjs'
 import {benchBackups, SCENARIO_NAMES} from './bench/backups.mjs'
+import {benchDiff, MAX_REQUESTS_PER_GUEST} from './bench/diff.mjs'
 import {certificate, recordingProxy, serve} from './bench/servers.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
@@ -274,6 +276,18 @@ async function requests(asked) {
   console.log(`\nRequests\n\n${table([['', 'all', 'of them waiting', ''], ...rows])}`)
 }
 
+async function diffRequests() {
+  const measured = await benchDiff({environment, homelab, root, scratch})
+  const rows = measured.map(([name, all, perGuest, peak]) => [name, all, perGuest.toFixed(2), peak])
+  console.log(`\nRequests for 200 running VMs\n\n${table([['', 'all', 'per guest', 'at once'], ...rows])}`)
+  const [, , perGuest] = measured.find(([name]) => name === 'diff -f cluster')
+  const isOver = perGuest > MAX_REQUESTS_PER_GUEST
+  if (isOver) missed++
+  console.log(
+    `\ndiff makes ${perGuest.toFixed(2)} requests per guest: ${isOver ? 'over' : 'within'} ${MAX_REQUESTS_PER_GUEST}`,
+  )
+}
+
 async function benchClient() {
   spawnSync(process.execPath, [path.join(root, 'scripts/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
@@ -338,15 +352,16 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'diff', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
-  const defaults = options.against === undefined ? ['client', 'backups'] : ['client']
+  const defaults = options.against === undefined ? ['client', 'diff', 'backups'] : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
+  if (chosen.includes('diff')) await diffRequests()
   const scenarios = SCENARIO_NAMES.filter((name) => chosen.includes('backups') || chosen.includes(name))
   if (scenarios.length > 0) missed += await benchBackups(scenarios, scale)
   if (options.check && missed > 0) process.exitCode = 1

@@ -7,9 +7,11 @@ import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
 
 /** Debian packages, by the program or file that shows they are installed. */
 const PACKAGES = {
+  '/usr/lib/python3/dist-packages/jsonschema': 'python3-jsonschema',
   '/usr/lib/python3/dist-packages/proxmoxer': 'python3-proxmoxer',
   '/usr/lib/python3/dist-packages/requests': 'python3-requests',
   '/usr/lib/postgresql/*/lib': 'postgresql',
+  'ansible-playbook': 'ansible-core',
   busybox: 'busybox-static',
   caddy: 'caddy',
   chromium: 'chromium',
@@ -43,9 +45,9 @@ const run = (line) =>
   spawnSync('sh', ['-c', `PATH=$PATH:/usr/sbin; ${line}`], {stdio: ['ignore', 'ignore', 'inherit']}).status === 0
 const missing = () => Object.keys(PACKAGES).filter((program) => !run(`command -v ${program} || test -d ${program}`))
 
+const root = process.getuid?.() === 0 ? '' : 'sudo -n '
 const packages = missing().map((program) => PACKAGES[program])
 if (packages.length > 0) {
-  const root = process.getuid?.() === 0 ? '' : 'sudo -n '
   run(`${root}apt-get update -qq`)
   run(`${root}env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ${packages.join(' ')}`)
 }
@@ -56,6 +58,22 @@ if (left.length > 0) {
     `The system tests need ${left.join(', ')}. Install: ${left.map((it) => PACKAGES[it]).join(' ')}\n`,
   )
   process.exitCode = 1
+}
+
+// The Proxmox modules are in Debian's `ansible`. Installing its 19,000 files takes 22 s; extracting one collection takes 3 s.
+const collections = fileURLToPath(new URL('../node_modules/.cache/ansible', import.meta.url))
+const COLLECTION = 'ansible_collections/community/general'
+if (!existsSync(`${collections}/${COLLECTION}`)) {
+  const steps = [
+    `mkdir -p '${collections}' && cd '${collections}'`,
+    `(apt-get download -qq ansible || (${root}apt-get update -qq && apt-get download -qq ansible))`,
+    `dpkg-deb --fsys-tarfile ansible_*.deb | tar -x --strip-components=5 ./usr/lib/python3/dist-packages/${COLLECTION}`,
+    'rm ansible_*.deb',
+  ]
+  if (!run(steps.join(' && '))) {
+    process.stderr.write("Cannot extract the Proxmox modules from Debian's ansible package.\n")
+    process.exitCode = 1
+  }
 }
 
 // Debian's restic is too old for `repair packs`. Without micromamba, the tests use only the restic on the PATH.

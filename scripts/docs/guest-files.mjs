@@ -14,6 +14,7 @@ const {vmOptions, vmSpec} = require('../../src/cli/create/vm-options.ts')
 /** Keys that have no flag, or that differ from their flag. */
 const DESCRIPTIONS = {
   cloudInit: 'Cloud-init settings for the first boot.',
+  kind: 'Type of the guest. It is optional here, and tells `homelab proxmox apply` what the file describes.',
   name: 'Name of the guest.',
   options: 'Additional Proxmox VE configuration options, by their API names.',
   sshKeys: 'Public SSH keys to authorize. In `sshKeys`, write the public keys themselves, not file names.',

@@ -1,4 +1,5 @@
 import {Command, Errors, type Interfaces} from '@oclif/core'
+import {defined} from '../domain/defined.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
@@ -26,6 +27,8 @@ import type {AppEnvironment} from '../config/locations.js'
 import type {GuestType} from '../domain/guest.js'
 import type {TaskReport} from '../domain/task/task.js'
 import type {Connection} from '../proxmox/connection.js'
+import type {AroundWrite} from '../proxmox/engine.js'
+import type {Recording} from './history/recording.js'
 import type {Typed} from './ask-missing.js'
 import type {CommandLine} from './usage-errors.js'
 import type {Answers, Question} from './terminal/questions.js'
@@ -33,6 +36,9 @@ import type {WaitOptions} from '../services/operation/wait-options.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
 
 type Values = Record<string, unknown>
+
+/** Frequent write requests that change no settings, and need not wait for the history to load. */
+const ACTIONS = /^\/nodes\/[^/]+\/(qemu|lxc)\/\d+\/(status|agent)\/|\/(termproxy|vzdump)$/
 
 interface TableFlags {
   readonly columns?: readonly string[]
@@ -47,6 +53,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   readonly runtime: Runtime = runtimeOf(this.config)
   readonly interruption = new Interruption()
+  /** The history record that this command reverts. */
+  protected undoOf: number | undefined
+  #recording: Promise<Recording> | undefined
   #flags: (GlobalFlags & TableFlags) | undefined
   #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
@@ -144,8 +153,25 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   protected async connection(): Promise<Connection> {
-    this.#connection ??= this.connectTo(await this.settings())
+    const context = await this.settings()
+    const aroundWrite: AroundWrite = async (request, send) =>
+      ACTIONS.test(request.path) ? send() : (await (this.#recording ??= this.#record())).around(request, send)
+    this.#connection ??= this.unwrap(this.tryConnection(context, aroundWrite))
     return this.#connection
+  }
+
+  /** Starts the record of this command for `history` and `undo`. It is loaded with the first write request. */
+  async #record(): Promise<Recording> {
+    const {Recording} = await import('./history/recording.js')
+    const command = this.commandWords.slice(this.commandWords[0] === 'proxmox' ? 1 : 0).join(' ')
+    const startedAt = new Date(this.runtime.now()).toISOString()
+    const about = {startedAt, command, endpoints: (await this.settings()).endpoints, ...defined({undoOf: this.undoOf})}
+    const recording = new Recording(await this.pve(), about, this.environment)
+    this.onClose(async () => {
+      const problem = await recording.finish(this.interruption.stopped !== undefined)
+      if (problem !== undefined) await this.warning(problem)
+    })
+    return recording
   }
 
   /** Opens a connection that is closed when the command ends. */
@@ -153,15 +179,17 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return this.unwrap(this.tryConnection(context))
   }
 
-  protected tryConnection(context: ContextSettings): ResultAsync<Connection, Failure> {
+  protected tryConnection(context: ContextSettings, aroundWrite?: AroundWrite): ResultAsync<Connection, Failure> {
     const {prompt, runtime, environment} = this
     const signal = this.interruption.requests
     const {debug} = this.globals
     const onSlowAnswer = (seconds: number) => this.#connectionNotes.slow(seconds)
-    return connect(context, {debug, onSlowAnswer, prompt, runtime, signal, environment}).map((connection) => {
-      this.onClose(() => connection.close())
-      return connection
-    })
+    return connect(context, {aroundWrite, debug, onSlowAnswer, prompt, runtime, signal, environment}).map(
+      (connection) => {
+        this.onClose(() => connection.close())
+        return connection
+      },
+    )
   }
 
   async pve(): Promise<Pve> {

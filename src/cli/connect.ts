@@ -14,6 +14,7 @@ import {decodeText} from '../domain/text/decode.js'
 import type {Secret} from '../domain/text/secret.js'
 import {openConnection, type Connection} from '../proxmox/connection.js'
 import {endpointMemoryFile} from '../proxmox/endpoint-memory-file.js'
+import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
 import type {Credentials, Trust} from '../proxmox/settings.js'
 import type {OnSlowAnswer} from '../proxmox/slow-answer.js'
@@ -30,6 +31,7 @@ export interface Caller {
   /** Print all requests to stderr. */
   readonly debug: boolean
   readonly onSlowAnswer?: OnSlowAnswer
+  readonly aroundWrite?: AroundWrite | undefined
 }
 
 /** @param onUnapproved called if parts of a project file are ignored */
@@ -55,10 +57,11 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
   return new ResultAsync(Promise.resolve(trustOf(context.trust)))
     .andThen((trust) => credentialsOf(context, caller).map((credentials) => ({credentials, trust})))
     .map(({credentials, trust}) => {
-      const {debug, onSlowAnswer, runtime, signal, environment} = caller
+      const {aroundWrite, debug, onSlowAnswer, runtime, signal, environment} = caller
       return openConnection(
         {endpoints: context.endpoints, trust, ...(credentials !== undefined && {credentials})},
         {
+          aroundWrite,
           clock: timingOf(runtime),
           endpointMemory: endpointMemoryFile(
             path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.json`),

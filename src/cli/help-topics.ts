@@ -9,6 +9,8 @@ export const FIRST_STEPS = {
     ['List your VMs', 'proxmox vm list'],
     ['Watch CPU and memory usage', 'top'],
     ['Find problems in the cluster', 'doctor'],
+    ['Export the cluster as YAML', 'proxmox export'],
+    ['Undo the last change', 'proxmox undo'],
     ['Find guests without a backup', 'proxmox backup coverage'],
     ['Restore a VM or container', 'proxmox backup restore'],
   ],

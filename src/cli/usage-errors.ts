@@ -100,7 +100,8 @@ function foreignOutputHint(value: string, {flags}: CommandLine): string | undefi
 }
 
 /** A hint for an argument that gh would take as the value of `--json` or `-q`. */
-function foreignValueHint(value: string, {argv}: CommandLine): string | undefined {
+function foreignValueHint(value: string, {argv, command}: CommandLine): string | undefined {
+  if (/ proxmox (apply|diff|plan)$/.test(command)) return `put -f before each path: ${command} -f ${shellWord(value)}`
   const before = argv[argv.lastIndexOf(value) - 1]
   if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
   return before === '--json' ? fieldsHint(value) : undefined

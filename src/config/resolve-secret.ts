@@ -17,17 +17,20 @@ export interface SecretEnvironment {
   readonly signal?: AbortSignal | undefined
   /** Time limit for commands that print a secret. Default: 10 s. */
   readonly commandTimeoutMs?: number
+  /** Read all lines, as a keyring needs. Default: only the first one. */
+  readonly isMultiLine?: boolean
 }
 
 /** Reads the first line of a secret's source, like the output of `pass`. Errors never contain the value. */
 export function resolveSecret(source: SecretSource, environment: SecretEnvironment): ResultAsync<Secret, Failure> {
+  const read = readerOf(environment)
   switch (source.kind) {
     case 'value':
       return okAsync(source.value)
 
     case 'env': {
       const value = dictionary(environment.env)[source.variable] ?? ''
-      if (value !== '') return new ResultAsync(Promise.resolve(firstLine(Buffer.from(value), source.variable)))
+      if (value !== '') return new ResultAsync(Promise.resolve(read(Buffer.from(value), source.variable)))
       return failAsync('config-invalid', `environment variable ${source.variable} is not set`, {
         hint: 'set it, or use another source for the secret',
       })
@@ -37,7 +40,7 @@ export function resolveSecret(source: SecretSource, environment: SecretEnvironme
       return new ResultAsync(
         Promise.resolve(
           readSecretFile(source.path, environment.uid).andThen((bytes) =>
-            firstLine(bytes, `the secret file ${source.path}`),
+            read(bytes, `the secret file ${source.path}`),
           ),
         ),
       )
@@ -94,7 +97,7 @@ async function fromCommand(argv: readonly string[], environment: SecretEnvironme
       },
       (error, stdout) => {
         if (error) resolve(err(commandFailure(program, error, timeout)))
-        else resolve(firstLine(stdout, `the command ${program}`))
+        else resolve(readerOf(environment)(stdout, `the command ${program}`))
       },
     )
     child.stdin?.end()
@@ -118,6 +121,14 @@ function commandFailure(
   return failure('config-invalid', `secret command ${program} ${why}`, {
     hint: 'run the command yourself to check it; it runs without a shell or terminal',
   })
+}
+
+function readerOf({isMultiLine}: SecretEnvironment): typeof firstLine {
+  if (isMultiLine !== true) return firstLine
+  return (bytes, source) =>
+    firstLine(bytes, source)
+      .andThen(() => decodeText(bytes, source))
+      .map((text) => new Secret(text.trim()))
 }
 
 /** Returns the first line. Errors do not contain the value. */

@@ -20,6 +20,8 @@ export interface Connection {
    * with a RequestError.
    */
   readonly api: Proxmox.Api
+  /** Like `api`, but the signal aborts the requests. */
+  abortable(signal: AbortSignal): Proxmox.Api
   /** Sends a request to any path below `/api2/json`, and returns the whole response, not only `data`. Write `/` within a segment as `%2F`. */
   request(method: Method, path: string, params?: Params, options?: RequestOptions): ResultAsync<Reply, RequestError>
   /**
@@ -54,8 +56,12 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
   const engine = new Engine(settings, {clock: systemClock, random: Math.random, ...deps})
   const request: Connection['request'] = (method, path, params, options) =>
     ResultAsync.fromPromise(engine.request(method, path, params, options), (error) => asRequestError(error, method))
-  const doRequest = async (method: string, path: string, _template: string, params?: Params): Promise<unknown> =>
-    (await engine.request(method as Method, path.replace(/^\/api2\/json/, ''), params)).data
+  const apiWith = (options: RequestOptions): Proxmox.Api => {
+    const doRequest = async (method: string, path: string, _template: string, params?: Params): Promise<unknown> =>
+      (await engine.request(method as Method, path.replace(/^\/api2\/json/, ''), params, options)).data
+    // The path builder exposes this object, so it must not contain secrets.
+    return proxmoxApi({doRequest})
+  }
   const join = async (address: TerminalAddress, options: TerminalOptions): Promise<Terminal | undefined> => {
     const {joinTerminal} = await import('./terminal.js')
     const {endpoint, path, port, ticket} = address
@@ -66,8 +72,8 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
   }
 
   return {
-    // The path builder exposes this object, so it must not contain secrets.
-    api: proxmoxApi({doRequest}),
+    api: apiWith({}),
+    abortable: (signal) => apiWith({signal}),
     request,
     upload: (path, form, options) =>
       ResultAsync.fromPromise(engine.upload(path, form, options), (error) => asRequestError(error, 'post')),
@@ -85,10 +91,22 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
   }
 }
 
-/** Opens a connection with the endpoints and login of another one. It never prompts, and reads and writes no files. */
-export function resumeSession({endpoints, learned, login, trust}: Session, deps: ConnectionDeps): Connection {
+/**
+ * Opens a connection with the endpoints and login of another one. It never prompts, and reads and writes no files.
+ * @param maxConnections limits the number of sockets
+ */
+export function resumeSession(
+  {endpoints, learned, login, trust}: Session,
+  deps: ConnectionDeps,
+  maxConnections?: number,
+): Connection {
   return openConnection(
-    {endpoints, trust, ...(login !== undefined && {credentials: credentialsOf(login)})},
+    {
+      endpoints,
+      trust,
+      ...(maxConnections !== undefined && {maxConnections}),
+      ...(login !== undefined && {credentials: credentialsOf(login)}),
+    },
     {...deps, endpointMemory: {load: () => learned, save: () => {}}},
   )
 }

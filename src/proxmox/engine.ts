@@ -25,7 +25,18 @@ export interface EngineDeps {
   /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined
   readonly otp?: AskSecondFactor | undefined
+  /** Wraps every request that is not a GET, together with its retries. */
+  readonly aroundWrite?: AroundWrite | undefined
 }
+
+export interface WriteRequest {
+  readonly method: Method
+  /** Below `/api2/json`, not encoded. */
+  readonly path: string
+  readonly params: Params | undefined
+}
+
+export type AroundWrite = (request: WriteRequest, send: () => Promise<Reply>) => Promise<Reply>
 
 export interface RequestOptions {
   readonly signal?: AbortSignal | undefined
@@ -94,12 +105,12 @@ export class Engine {
     if (encoded === undefined)
       throw new RequestError({kind: 'invalid-path'}, {method, path: redact(path, this.#secrets)})
     const call: Call = {method, path: encoded, params, signal: options.signal}
-    const reply = await this.#authenticated(call)
-    if (method === 'get') {
-      this.#harvest(encoded, reply.data)
-      await this.#learnPins(encoded)
-    }
-
+    const send = () => this.#authenticated(call)
+    if (method !== 'get')
+      return this.#deps.aroundWrite?.({method, path: path.replace(/^\/?/, '/'), params}, send) ?? send()
+    const reply = await send()
+    this.#harvest(encoded, reply.data)
+    await this.#learnPins(encoded)
     return reply
   }
 
@@ -422,7 +433,7 @@ export class Engine {
 
   #secretsOf(call: Call): string[] {
     const values = Object.entries(call.params ?? {}).flatMap(([name, value]) =>
-      isSecretParameter(name) && value !== undefined && value !== null
+      isSecretParameter(name, String(value)) && value !== undefined && value !== null
         ? Array.isArray(value)
           ? value.map(String)
           : [String(value)]
@@ -436,7 +447,7 @@ export class Engine {
     if (!onDebug) return
     const params = Object.entries(call.params ?? {})
       .filter(([, value]) => value !== undefined && value !== null)
-      .map(([name, value]) => `${name}=${isSecretParameter(name) ? REDACTED : String(value)}`)
+      .map(([name, value]) => `${name}=${isSecretParameter(name, String(value)) ? REDACTED : String(value)}`)
     const outcome =
       problem === 'ok'
         ? `${reply?.status} ${reply?.reason}`.trim()

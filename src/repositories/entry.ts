@@ -68,7 +68,7 @@ export class EntryRepository {
     const own = typeof entryPath === 'string' ? entryPath : entryPath(id)
     const template = base + (isNew && kind.isNamedByPath !== true ? kind.path : own)
     const ids = kind.isSingle === true || (isNew && kind.isNumbered === true) ? {} : (idParts?.(id) ?? {[kind.id]: id})
-    const all = {...(isNew && kind.constant), ...ids, ...parameters}
+    const all = {...(isNew && kind.constant), ...ids, ...withoutOffFlags(kind, parameters, isNew)}
     const named = new Set(namesIn(template))
     return {
       method,
@@ -172,6 +172,13 @@ export class EntryRepository {
       .request(method, path, parameters)
       .orElse((error) => new ResultAsync(requestFailure(error, what).then((failed) => err(failed))))
   }
+}
+
+/** A flag that is on whenever it is sent can only be switched off by deleting it. */
+function withoutOffFlags({fields}: EntryKind, parameters: Parameters, isNew: boolean): Parameters {
+  const off = Object.values(fields).flatMap(({api, isOnIfSent}) => (isOnIfSent && parameters[api] === '0' ? api : []))
+  const rest = Object.fromEntries(Object.entries(parameters).filter(([name]) => !off.includes(name)))
+  return isNew || off.length === 0 ? rest : {...rest, delete: [parameters['delete'] ?? [], off].flat().join(',')}
 }
 
 /** @param name a parameter, or one of its values: `map[0]` */

@@ -48,7 +48,7 @@ async function describedMethod({method, path, release}: ApiMethod) {
 }
 
 /** The description of a release, or that of the next one in the same series, which includes everything of the older one. */
-function describing(release: string, versions: readonly PveVersion[]): PveVersion | undefined {
+export function describing(release: string, versions: readonly PveVersion[]): PveVersion | undefined {
   const [major, minor = 0] = release.split('.').map(Number)
   return versions.find((version) => {
     const [series, last = 0] = version.split('.').map(Number)

@@ -15,9 +15,7 @@ export class PendingRepository {
    */
   list(pending: Pending, node: string): ResultAsync<string[], Failure> {
     if (pending === 'network')
-      return this.send('get', `/nodes/${node}/network`, 'read the pending network changes').map(({changes = ''}) =>
-        changes.split('\n').filter((line) => /^[+-](?![+-]{2} )/.test(line)),
-      )
+      return this.diff(node).map((diff) => diff.split('\n').filter((line) => /^[+-](?![+-]{2} )/.test(line)))
     return ResultAsync.combine([this.sdn('zones'), this.sdn('controllers'), this.sdn('vnets')]).andThen(
       ([zones = [], controllers = [], vnets = []]) =>
         // The subnets of a VNet that will be deleted cannot be read.
@@ -30,6 +28,12 @@ export class PendingRepository {
           ...changed('subnet', subnets.flat()),
         ]),
     )
+  }
+
+  /** The unified diff between a node's /etc/network/interfaces and its staged copy; empty if nothing is staged. */
+  diff(node: string): ResultAsync<string, Failure> {
+    const reply = this.send('get', `/nodes/${node}/network`, 'read the pending network changes')
+    return reply.map(({changes = ''}) => changes)
   }
 
   /** `PUT /nodes/{node}/network`, `PUT /cluster/sdn`; returns the UPID. */

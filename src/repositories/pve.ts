@@ -37,6 +37,11 @@ export class Pve {
     return this.outside.allowsRealHosts !== true && this.connection.isSimulator()
   }
 
+  /** The same cluster and login with new services, which remember nothing of earlier requests. */
+  fresh(): Pve {
+    return new Pve(this.connection, this.clock, this.outside)
+  }
+
   repository<R>(type: new (connection: Connection) => R): R {
     return this.#once(type, () => new type(this.connection))
   }

@@ -1,4 +1,5 @@
 import {isIPv4, isIPv6} from 'node:net'
+import {bits, withoutHostBits} from '../domain/entry/cidr.js'
 import type {FormatCheck, FormatTable} from './format-check.js'
 import {CONNTRACK_HELPERS, ICMP_TYPES, PROTOCOLS, SERVICE_NAMES} from './network-services.js'
 
@@ -7,27 +8,6 @@ const ALIAS_NAME = new RegExp(`^${ALIAS}$`)
 const SCOPED_ALIAS = new RegExp(`^(?:(?:dc|guest)/)?${ALIAS}$`)
 const MAX_NAME = 64
 const MAX_PORTS = 15
-
-/** The bits of an IPv4 or IPv6 address, as text. */
-function bits(address: string): string {
-  if (isIPv4(address)) {
-    return address
-      .split('.')
-      .map((octet) => Number(octet).toString(2).padStart(8, '0'))
-      .join('')
-  }
-  const plain = address.replace(/(\d+)\.(\d+)\.(\d+)\.(\d+)$/, (_, ...octets: string[]) => {
-    const [a, b, c, d] = octets.map(Number) as [number, number, number, number]
-    return `${(a * 256 + b).toString(16)}:${(c * 256 + d).toString(16)}`
-  })
-  const [head = '', tail] = plain.split('::')
-  const first = head === '' ? [] : head.split(':')
-  const last = tail === undefined || tail === '' ? [] : tail.split(':')
-  const middle = tail === undefined ? [] : Array.from({length: 8 - first.length - last.length}, () => '0')
-  return [...first, ...middle, ...last]
-    .map((group) => Number.parseInt(group, 16).toString(2).padStart(16, '0'))
-    .join('')
-}
 
 /** The address arithmetic takes `10` and `10.1.2` for IPv4 addresses whose last octets are 0. */
 function completed(text: string): string {
@@ -52,11 +32,12 @@ function addressProblem(text: string): string | undefined {
   return all.slice(Number(prefix)).includes('1') ? `Invalid prefix ${all}/${prefix}` : undefined
 }
 
+/** Aliases and members of IP sets may have host bits, unlike the addresses in a rule. */
 const ipOrCidr: FormatCheck = (value) => {
   const network = /^([^/]+)(?:\/\d+)?$/.exec(value)
   if (network === null || !isAddress(network[1]!))
     return 'value does not look like a valid IP address or CIDR network\n'
-  const problem = addressProblem(value)
+  const problem = addressProblem(withoutHostBits(value))
   return problem === undefined ? undefined : `${problem}\n`
 }
 

@@ -209,7 +209,7 @@ export async function replay(recording, url, state) {
       if (error instanceof MissingVariable) return {status: 0, error: error.message}
       throw error
     })
-    results.push({index, step, ...compare(step, response)})
+    results.push({index, step, ...(step.expect ? compare(step, response) : {level: 4, problems: []})})
   }
 
   return results

@@ -1,5 +1,5 @@
 /**
- * Replays the recordings of a single Proxmox VE 8.4 node against the simulator, and reports how many responses match.
+ * Replays the recordings of single Proxmox VE nodes against the simulator, and reports how many responses match.
  *
  *     npm run conformance -- [--only TEXT] [--show-mismatches N] [--source]
  *
@@ -62,6 +62,7 @@ function simulator(verb, ...args) {
   return JSON.parse(stdout)
 }
 
+const releaseOf = ({release = '8.4'}) => release
 /** Setup steps only prepare state, and weak steps have an unreliable recorded response. */
 const isScored = ({step}) => !step.setup && !step.weak
 const isFailedSetup = ({step, level}) => step.setup && level === 0
@@ -94,17 +95,29 @@ function printMismatches(results) {
   }
 }
 
-async function replayAll(url) {
-  const allResults = []
-  printRow('', ['steps', ...TARGETS.map(({level}) => `L${level} %`)])
-  for (const recording of recordings) {
-    simulator('reset', '--fixture', FIXTURES[recording.fixture ?? 'base'])
-    const results = await replay(recording, url, state)
-    printScore(recording.scenario, results)
-    printMismatches(results)
-    allResults.push(...results)
+/** Replays the recordings of one Proxmox VE release against a simulator of that release. */
+async function replayRelease(release) {
+  const releaseResults = []
+  const {url} = simulator('start', '--fixture', 'recorded', '--pve-version', release, '--speed', 'instant')
+  try {
+    for (const recording of recordings.filter((candidate) => releaseOf(candidate) === release)) {
+      simulator('reset', '--fixture', FIXTURES[recording.fixture ?? 'base'])
+      const results = await replay(recording, url, state)
+      printScore(recording.scenario, results)
+      printMismatches(results)
+      releaseResults.push(...results)
+    }
+  } finally {
+    simulator('stop', '--purge')
   }
 
+  return releaseResults
+}
+
+async function replayAll() {
+  const allResults = []
+  printRow('', ['steps', ...TARGETS.map(({level}) => `L${level} %`)])
+  for (const release of new Set(recordings.map(releaseOf))) allResults.push(...(await replayRelease(release)))
   printScore('total', allResults)
   for (const {level, percent} of TARGETS) {
     if (percentAt(level, allResults) >= percent) continue
@@ -114,12 +127,7 @@ async function replayAll(url) {
 }
 
 try {
-  const {url} = simulator('start', '--fixture', 'recorded', '--pve-version', '8.4', '--speed', 'instant')
-  try {
-    await replayAll(url)
-  } finally {
-    simulator('stop', '--purge')
-  }
+  await replayAll()
 } catch (error) {
   console.error(`conformance: ${error.message}`)
   process.exitCode = 2

@@ -54,7 +54,7 @@ describe('retrying a creation with --if-not-exists', () => {
   for (const creation of CREATIONS) {
     it(`reaches the state of an undisturbed "${creation}" after a failure or kill at any write request`, async () => {
       const {cluster} = lab
-      const line = `${creation} --if-not-exists`
+      const line = `${creation} --if-not-exists --poll-interval 10ms`
       cluster.requests.length = 0
       const undisturbed = await run(line)
       expect(undisturbed.exitCode, undisturbed.stdout).to.equal(0)
@@ -90,7 +90,7 @@ describe('retrying a creation with --if-not-exists', () => {
   }
 
   it('completes a VM after any of its tasks has failed', async () => {
-    const line = 'vm create -f clone.yaml --if-not-exists'
+    const line = 'vm create -f clone.yaml --if-not-exists --poll-interval 10ms'
     await run(line)
     const expected = endState()
     for (const type of ['qmclone', 'qmconfig', 'resize', 'qmstart']) {

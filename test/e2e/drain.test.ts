@@ -3,10 +3,27 @@ import {mkdtempSync, readdirSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
 
+import {systemClock, type Clock} from '../../src/domain/time/clock.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {NEWEST} from '../helpers/releases.js'
 
 type Row = {vmid: number; node: string; status: string; template?: boolean}
+
+/** Sleeps of this length are timers that run beside a request, not pauses. */
+const SLOW_ANSWER_MS = 10_000
+
+/** The real clock, but it skips the pauses between requests while `isHopeless` says that waiting changes nothing. */
+function skippingClock(isHopeless: () => boolean): Clock {
+  let skippedMs = 0
+  return {
+    now: () => Date.now() + skippedMs,
+    sleep(milliseconds, signal) {
+      if (milliseconds >= SLOW_ANSWER_MS || !isHopeless()) return systemClock.sleep(milliseconds, signal)
+      skippedMs += milliseconds
+      return systemClock.sleep(0, signal)
+    },
+  }
+}
 
 for (const pveVersion of NEWEST) {
   describe(`draining nodes of Proxmox VE ${pveVersion}`, () => {
@@ -184,7 +201,10 @@ for (const pveVersion of NEWEST) {
           cluster.meddle = undefined
           return cluster.simulator.faults.add({kind: 'node-offline', node: to}).then(() => undefined) as never
         }
-        const stopped = await node('drain', 'pve2', '--parallel', '1', '--yes')
+        const stopped = await cluster.run(['proxmox', 'node', 'drain', 'pve2', '--parallel', '1', '--yes', '--json'], {
+          env: {HOMELAB_STATE_DIR: folder},
+          runtime: skippingClock(() => cluster.meddle === undefined),
+        })
         expect([8, 12], stopped.stdout).to.include(stopped.exitCode)
         expect(stopped.json().error.hint).to.contain('node return pve2')
       })

@@ -55,7 +55,7 @@ describe('storage', () => {
       const volumes = await done('storage', 'content', 'nas')
       expect(names.stdout.trim().split('\n')).to.deep.equal(volumes.map(({volume}: {volume: string}) => volume))
       const nas = await done('storage', 'show', 'nas')
-      expect(nas).to.deep.include({type: 'nfs', shared: true, enabled: true, content: ['images', 'iso', 'backup']})
+      expect(nas).to.deep.include({type: 'nfs', shared: true, enabled: true, content: ['backup', 'images', 'iso']})
       expect(nas.options).to.include({server: '192.0.2.20', export: '/srv/nas'})
       expect(nas.states.map(({node, state}: Record<string, string>) => [node, state])).to.deep.equal([
         ['pve1', 'active'],
@@ -408,7 +408,7 @@ describe('storage', () => {
         })
         expect(config('nas')).to.include({content: 'images,iso,backup'})
         const changed = await done(...change)
-        expect(changed).to.deep.include({changed: true, content: ['iso', 'backup'], nodes: ['pve1']})
+        expect(changed).to.deep.include({changed: true, content: ['backup', 'iso'], nodes: ['pve1']})
         expect(changed.options).to.include({'prune-backups': 'keep-last=2'})
         cluster.requests.length = 0
         expect(await done(...change)).to.include({changed: false})

@@ -44,6 +44,10 @@ describe('vm create on a cluster', () => {
       'GET /nodes/pve2/network',
       'GET /nodes/pve2/storage',
       'GET /cluster/nextid',
+      // The history checks that the new VMID does not exist yet.
+      'GET /version',
+      'GET /cluster/resources',
+      'GET /access/permissions',
       'POST /nodes/pve1/qemu/9000/clone',
     ])
   })

@@ -4,7 +4,6 @@ import {setTimeout as sleep} from 'node:timers/promises'
 
 import {receiver, runWatchdog, type Job, type Reply} from '../../src/cli/entry/watchdog.js'
 import {processRuntime} from '../../src/cli/process/runtime.js'
-import {ENABLE_CLUSTER_FIREWALL} from '../../src/services/entry/undo.js'
 import {pveFor, startCluster, type TestCluster} from '../helpers/cluster.js'
 
 describe('the watchdog of a firewall change', () => {
@@ -17,10 +16,10 @@ describe('the watchdog of a firewall change', () => {
 
   async function start(silenceMs: number) {
     const {connection} = pveFor(cluster)
-    const {kind, ...change} = ENABLE_CLUSTER_FIREWALL
+    const recorded = [{kind: 'firewall', id: 'cluster', identity: {}, keys: ['enable'], settings: {enable: '0'}}]
     const session = await connection.session()
     connection.close()
-    const job: Job = {session, noun: kind.noun, change, title: '', logFile: '/dev/null/undo.log', silenceMs}
+    const job: Job = {session, recorded, isAtomic: true, title: '', logFile: '/dev/null/undo.log', silenceMs}
     const [orders, replies] = [new PassThrough(), new PassThrough()]
     void runWatchdog(orders, replies, {...processRuntime(), onSignal: () => () => {}})
     orders.write(`${JSON.stringify(job)}\n{"type":"made"}\n`)

@@ -8,6 +8,7 @@ import {setTimeout as sleep} from 'node:timers/promises'
 import {Catalog} from '../../src/autopilot/catalog/catalog.js'
 import {Database} from '../../src/autopilot/state/database.js'
 import {loadSqlite} from '../../src/autopilot/state/sqlite.js'
+import {quickenKeys} from './quick-key.js'
 import {runCommand, type RunOutcome} from './run-command.js'
 
 const FIXTURES = 'test/fixtures/autopilot/before-catalog'
@@ -38,6 +39,7 @@ export class OldInstallation {
     const home = installation.#home
     extract(fixture, home)
     if (fixture === 'archives') separateCopies(home)
+    else for (const name of ['backups', 'usb']) quickenKeys(path.join(home, name, 'restic'))
     fs.mkdirSync(path.join(home, 'data'))
     extract('data', path.join(home, 'data'))
     const config = fs.readFileSync(installation.#configFile, 'utf8')

@@ -5,6 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {promisify} from 'node:util'
 import type {TestCertificate} from './certificate.js'
+import {quickenKeys} from './quick-key.js'
 import {runCommand} from './run-command.js'
 import type {S3Server} from './s3-server.js'
 
@@ -81,6 +82,7 @@ export class CopyLab {
     )
     CopyLab.#last = ended.catch(() => {})
     const {exitCode, json, stderr, stdout} = await ended
+    for (const name of ['main/restic', 'usb/restic', 'attic']) quickenKeys(this.at(name), QUICK_PASSWORD)
     return {exitCode, stderr, result: stdout === '' ? undefined : json()}
   }
 

@@ -6,7 +6,6 @@ import path from 'node:path'
 import {PassThrough, Readable} from 'node:stream'
 import {fileURLToPath} from 'node:url'
 
-import {runWatchdog} from '../../src/cli/entry/watchdog.js'
 import {fullWords} from '../../src/cli/main.js'
 import {processRuntime, type Runtime, type StopSignal} from '../../src/cli/process/runtime.js'
 
@@ -103,7 +102,9 @@ async function execute(
     // In this process, because it must use the same clock as the command.
     startWatchdog() {
       const [stdin, stdout] = [new PassThrough(), new PassThrough()]
-      void runWatchdog(stdin, stdout, runtime).finally(() => stdout.end())
+      void import('../../src/cli/entry/watchdog.js')
+        .then(({runWatchdog}) => runWatchdog(stdin, stdout, runtime))
+        .finally(() => stdout.end())
       return {stdin, stdout}
     },
     ...options.runtime,

@@ -9,6 +9,7 @@ import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/docker.js'
 import {PROGRAM, RUNTIME} from '../helpers/program.js'
+import {quickenKeys} from '../helpers/quick-key.js'
 
 const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 const SLEEP = 'exec /busybox sleep 1000'
@@ -97,6 +98,7 @@ describeAsRoot('restores of Docker services in place', () => {
       return ended.stdout
     }
     autopilot('old-state', 'backup', 'run')
+    quickenKeys(path.join(lab.root, 'restic'))
 
     deleteContainersAndVolumes()
     docker('image', 'rm', '--force', image)

@@ -5,6 +5,7 @@ import os from 'node:os'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {freePort} from '../helpers/free-port.js'
+import {quickenKeys} from '../helpers/quick-key.js'
 
 describe('backups of other hosts', () => {
   let lab: FileLab
@@ -48,6 +49,7 @@ describe('backups of other hosts', () => {
       lab.service = {...lab.service, paths: [at('data')], host: here()}
       const {backup, sizeBytes} = await succeeded(lab.backUp())
       expect(sizeBytes).to.equal(8)
+      quickenKeys(at('backups/restic'))
       fs.rmSync(at('data'), {recursive: true, maxRetries: 10})
       await succeeded(lab.restore(backup))
       expect(fs.readFileSync(at('data/it’s "here"'), 'utf8')).to.equal('contents')

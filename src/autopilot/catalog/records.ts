@@ -116,6 +116,8 @@ export const FINDING_KINDS = [
   'shared-disk',
   // Found on a host.
   'data-uncovered',
+  // Found while exporting the cluster.
+  'export-failed',
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 

@@ -32,7 +32,7 @@ import {unlistedGuests} from '../services/unlisted.js'
 import {newServiceName} from '../settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
 import {withConfigFile} from '../settings/suggested-commands.js'
-import {copyTargets, isInCluster, type Target} from '../settings/target.js'
+import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type Target} from '../settings/target.js'
 import {Database} from '../state/database.js'
 import {HealthRecords} from '../state/health-records.js'
 import {trackTrial} from '../state/trial.js'
@@ -221,7 +221,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
     const catalog = new Catalog(database, settings.file, () => timing.now())
-    const names = settings.services.map(({name}) => name)
+    const names = withExport(settings).map(({name}) => name)
     catalog.claim(names, (file) => fs.existsSync(file))
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const autopilot: Autopilot = new Autopilot({
@@ -293,6 +293,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     return names.length === 0 ? services.filter(({backup}) => backup) : this.named(services, names)
   }
 
+  /** Like `services`, but the export of the cluster can be named too. */
+  protected async storedServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
+    const settings = await this.autopilotFile()
+    return names.includes(CLUSTER_EXPORT) ? this.named(withExport(settings), names) : this.services(names)
+  }
+
   /**
    * Returns the copy targets of services at one destination, or at all. Fails with `not-found` if a requested service or
    * destination has none, because the command would otherwise silently do nothing.
@@ -303,7 +309,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     destination: string | undefined,
     isRead = false,
   ): Promise<readonly Target[]> {
-    const services = await this.services(names)
+    const services = await this.storedServices(names)
     const settings = await this.autopilotFile()
     const copies =
       destination === undefined ? settings.copies : await this.named(settings.copies, [destination], 'destination')

@@ -5,6 +5,11 @@ import type {ServiceResult} from '../jobs/backup.js'
 import {lackOfSpace, type DestinationForecast} from '../jobs/forecast.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
 import type {RunResult} from '../runs/service-runs.js'
+import type {Autopilot} from '../autopilot.js'
+import {exportNotes} from '../jobs/export.js'
+import {CopyRuns} from '../jobs/replicate.js'
+import {kitReminders} from '../recovery/passwords.js'
+import type {Target} from '../settings/target.js'
 
 /** Returns the lines that describe a finding and its next steps. */
 export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
@@ -73,4 +78,9 @@ export async function reportSpace(
   }
 
   return fitting
+}
+
+/** Returns the notes of `status` about the recovery kit, these copies and the export of the cluster. */
+export async function statusReminders(autopilot: Autopilot, copies: readonly Target[]): Promise<string[]> {
+  return [...(await kitReminders(autopilot)), ...autopilot.part(CopyRuns).reminders(copies), ...exportNotes(autopilot)]
 }

@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../autopilot.js'
+import {isExportDue, storeExport} from '../jobs/export.js'
 import type {RestoreOrder} from '../jobs/restore.js'
 import {refreshTargets} from '../jobs/scrub.js'
 import {Outbox} from '../channels/outbox.js'
@@ -37,6 +38,8 @@ const RESUMED_MS = 86_400_000
 /** After this time without an attempt, users may have changed what a restore would overwrite. */
 const RESTORED_MS = 3_600_000
 const RECENT_RUNS = 50
+/** The cluster is exported after the backups. This time matters if they run less often than daily. */
+const EXPORT_SCHEDULE = '06:00'
 
 /** The runs that the daemon carries out: those of its schedules, what they have missed, and what users ask for. */
 export class DaemonRuns {
@@ -55,9 +58,15 @@ export class DaemonRuns {
 
   /** The jobs of the present settings. */
   get jobs(): readonly Job[] {
-    const {backup, restoreTests, services, updates} = this.autopilot.settings
+    const {backup, clusterExport, restoreTests, services, updates} = this.autopilot.settings
     const saved = services.filter((service) => service.backup)
     const updated = services.filter(({update}) => update !== undefined)
+    const exportJob: Job = {
+      name: 'export',
+      schedule: EXPORT_SCHEDULE,
+      windowMs: Number.POSITIVE_INFINITY,
+      begin: () => (signal) => this.exportCluster(signal),
+    }
     return [
       {
         ...{name: 'backup', schedule: backup.schedule, windowMs: Number.POSITIVE_INFINITY},
@@ -66,9 +75,11 @@ export class DaemonRuns {
           return async (signal) => {
             if (run !== undefined) await this.carryOut('backup', run, signal)
             await refreshTargets(this.autopilot.anew(), [])
+            await this.exportCluster(signal)
           }
         },
       },
+      ...(clusterExport === undefined ? [] : [exportJob]),
       {
         ...{name: 'update', schedule: updates.schedule, windowMs: updates.windowMs},
         begin: () => {
@@ -242,6 +253,15 @@ export class DaemonRuns {
       ),
     )
     await this.autopilot.part(Outbox).deliver()
+  }
+
+  private async exportCluster(signal: AbortSignal): Promise<void> {
+    const autopilot = this.autopilot.anew()
+    const {clusterExport} = autopilot.settings
+    if (clusterExport === undefined || signal.aborted || !isExportDue(autopilot, clusterExport)) return
+    const stored = await storeExport(autopilot, clusterExport)
+    const problems = stored.isOk() ? (stored.value.warnings ?? []) : [stored.error.message]
+    for (const problem of problems) this.log(`export of the cluster: ${problem}`)
   }
 
   private async lookForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {

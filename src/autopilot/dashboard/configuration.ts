@@ -51,7 +51,8 @@ function configurationOf(settings: AutopilotSettings): object {
   const {backup, channels, context, cooldownMs, copies, dashboardUrl, drills, environment, ...more} = settings
   const {except, guests, heartbeat, login, monitoring, programMs, restoreTests, services, ...others} = more
   // The page shows the file name and the warnings above the settings.
-  const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...rest} = others
+  const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...exports} = others
+  const {clusterExport: _service, isExportEnabled, ...rest} = exports
   assertComplete(rest)
   const checks = new Map(monitoring.services.map((service) => [service.name, service]))
   return {
@@ -62,6 +63,7 @@ function configurationOf(settings: AutopilotSettings): object {
     state_dir: stateDir,
     backup: {
       ...storageOf(backup),
+      export_cluster: monitoring.cluster ? isExportEnabled : undefined,
       copies: copies.map((copy) => copyOf(copy)),
       restore_testing: restoreTestsOf(restoreTests),
     },
@@ -209,6 +211,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     container,
     maxAgeMs,
     project,
+    primary: _primary,
     restorePaths,
     restoreTest,
     sqlite,

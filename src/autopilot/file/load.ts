@@ -10,7 +10,7 @@ import {SERVICES} from '../services/list.js'
 import {PRESET_NAMES} from '../services/presets.js'
 import {dependencyProblems} from '../settings/health-check.js'
 import type {KnownGuest} from '../settings/known-guest.js'
-import {copyTargets} from '../settings/target.js'
+import {CLUSTER_EXPORT, copyTargets} from '../settings/target.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -19,11 +19,12 @@ import {decodeText} from '../../domain/text/decode.js'
 import {guardFile, guardSecretFile} from '../../config/file-guard.js'
 import type {Finding} from '../../config/format/cross-checks.js'
 import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
-import {configFolder, type AppEnvironment} from '../../config/locations.js'
+import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {problemsFailure, type Problem} from '../../config/problem.js'
 import {isApproved} from '../../config/project-approval.js'
 import {AUTOPILOT_FILE, digestOf, isFile} from '../../config/autopilot-files.js'
 import {checkFile, checkService} from './checks.js'
+import {exportService} from './export-of.js'
 import {unusedExcept} from './guests-of.js'
 import {autopilotSchema, keysAt, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
 import {autopilotSettings, holdsPlainSecret} from './settings-of.js'
@@ -115,7 +116,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const more = serviceFiles(file.value).map((one) => servicesIn(one, environment))
   const problems = [main, ...more].flatMap((result): Problem[] => (result.isErr() ? result.error : []))
   if (main.isErr() || problems.length > 0) return err(invalid(problems))
-  const settings = autopilotSettings(
+  const listed = autopilotSettings(
     main.value,
     more.flatMap((services) => services.unwrapOr([])),
     {
@@ -124,6 +125,9 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     },
     options.guests,
   )
+  const isExported = listed.isExportEnabled && listed.monitoring.cluster
+  const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
+  const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
   // Which guests there are can change at any time, and must not make the file invalid.
   const areAll = settings.guests === undefined
   const twice = repeated(settings.services.map(({name}) => name))
@@ -161,7 +165,7 @@ function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
       return [`${place.name} has no root, repository or storage`]
     return (place.services ?? []).flatMap((name) => {
       const service = services.find((one) => one.name === name)
-      if (service === undefined && skipped.every((one) => one.name !== name))
+      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((one) => one.name !== name))
         return [`${place.name} is for copies of ${name}, which is no service`]
       const isPossible = service?.backup !== true || copyTargets({copies: [place]}, [service]).length > 0
       return isPossible ? [] : [`${place.name} is for copies of ${name}, but its storage takes only guests`]

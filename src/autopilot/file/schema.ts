@@ -298,6 +298,11 @@ const backup = z.strictObject({
     'Time limit for each `pre` and `post` hook (the commands that run before and after a backup).',
     '1h',
   ),
+  export_cluster: optional(
+    z.boolean(),
+    'Set to `false` to turn off the daily export of the cluster configuration, which `homelab proxmox diff --since` reads.',
+    true,
+  ),
   copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
   destinations: optional(
     z.array(destination),

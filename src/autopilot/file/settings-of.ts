@@ -78,6 +78,7 @@ export function autopilotSettings(
     environment: raw.environment ?? [],
     programMs: msOf(raw.program_timeout, 12 * HOUR_MS),
     backup,
+    isExportEnabled: raw.backup?.export_cluster ?? true,
     copies: copiesOf(raw.backup ?? {}, reading),
     monitoring: {
       ...monitoringOf(monitoring, services, reading),

@@ -2,7 +2,7 @@ import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {targetsOf, type Target} from '../settings/target.js'
+import {targetsOf, withExport, type Target} from '../settings/target.js'
 import {refreshTargets} from './scrub.js'
 
 /**
@@ -13,7 +13,9 @@ import {refreshTargets} from './scrub.js'
 export function adoptDestination(autopilot: Autopilot, name: string | undefined): Async<{readonly replicas: number}> {
   const {catalog, drivers, settings} = autopilot
   const isNamed = ({destination}: Target): boolean => name === (destination.isPrimary ? undefined : destination.name)
-  const targets = settings.services.filter(({backup}) => backup).flatMap((service) => targetsOf(settings, service))
+  const targets = withExport(settings)
+    .filter(({backup}) => backup)
+    .flatMap((service) => targetsOf(settings, service))
   return safeTry(async function* () {
     const adoptable: Target[] = []
     for (const target of targets.filter((candidate) => isNamed(candidate))) {

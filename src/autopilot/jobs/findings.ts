@@ -20,7 +20,7 @@ import {targetStatus} from '../catalog/target-status.js'
 import {assess} from '../catalog/verdict.js'
 import {Outbox} from '../channels/outbox.js'
 import type {NotificationEvent} from '../settings/notification.js'
-import {PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
+import {CLUSTER_EXPORT, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 
 /** The findings that follow from the replicas of a target. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
@@ -33,6 +33,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'component-missing': () => 'data no longer backed up',
   'component-problem': () => 'backup is incomplete',
   'data-uncovered': () => 'Docker data is not backed up',
+  'export-failed': () => 'cluster configuration is not exported',
   'files-corrupted': () => 'files may be corrupted',
   'files-lost': () => 'files deleted or overwritten',
   'guest-replaced': () => 'guest was replaced',
@@ -84,7 +85,9 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    const drafts = target.service.backup ? replicaFindings(autopilot, target) : []
+    // The exports share their destinations with the services, whose findings already report a failing disk.
+    const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
+    const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
       ({kind}) => kind !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
     )

@@ -31,7 +31,11 @@ const NOTHING: Maintenance = {deleted: [], warnings: []}
 
 /** Maintains a target right after its backup, which frees space for the next service. A pooled one waits for `maintainPools`. */
 export async function maintainUnlessPooled(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
-  if (await isPooled(autopilot, updated.target)) return NOTHING
+  return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)
+}
+
+/** Scans, scrubs and prunes one target. */
+export async function maintainTarget(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
   return (await maintain(autopilot, [updated])).get(updated.target.name) ?? NOTHING
 }
 

@@ -8,12 +8,12 @@ import type {Async} from '../catalog/payload.js'
 import type {Receipt, Replica} from '../catalog/records.js'
 import {assess, isUsable} from '../catalog/verdict.js'
 import {failureText, Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
-import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
+import {copyTargets, primaryTarget, withExport, type Target} from '../settings/target.js'
 import type {Step} from '../state/state.js'
 import type {ServiceResult} from './backup.js'
-import {openBackup} from './backups.js'
+import {newestIntact, openBackup} from './backups.js'
 import {reviewTarget} from './findings.js'
-import {maintainPools, maintainUnlessPooled, type Maintenance} from './maintenance.js'
+import {maintainPools, maintainTarget, maintainUnlessPooled, type Maintenance} from './maintenance.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {readReplica, refreshTargets, scrubTarget} from './scrub.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
@@ -101,11 +101,13 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   }
 
   protected targets(names: readonly string[]): Result<readonly Target[], Failure> {
-    const found = allCopyTargets(this.autopilot).filter(({name}) => names.includes(name))
+    const {settings} = this.autopilot
+    const services = withExport(settings).filter(({backup}) => backup)
+    const found = copyTargets(settings, services).filter(({name}) => names.includes(name))
     const removed = names.find((name) => !found.some((target) => target.name === name))
     return removed === undefined
       ? ok(found)
-      : fail('not-found', `copy ${removed} of this run is not in ${this.autopilot.settings.file}`, {
+      : fail('not-found', `copy ${removed} of this run is not in ${settings.file}`, {
           hint: 'Add it again, or start a new run',
         })
   }
@@ -134,6 +136,15 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(value, maintenance)
     })
+    // A disk that is rarely connected gets the export of the cluster whenever it gets other copies.
+    const {clusterExport} = autopilot.settings
+    const exports = copyTargets(autopilot.settings, clusterExport === undefined ? [] : [clusterExport])
+    const reached = new Set(updated.map(({target}) => target.destination.name))
+    await copyExport(
+      autopilot,
+      run,
+      exports.filter(({destination}) => reached.has(destination.name)),
+    )
     return {run, results: completed}
   }
 
@@ -177,6 +188,31 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
 
 function withMaintenance(result: CopyResult, {deleted, warnings}: Maintenance): CopyResult {
   return {...result, deleted, ...(warnings.length > 0 && {warnings})}
+}
+
+/** Copies the newest export of the cluster to the targets that lack it, and returns the destinations that have received it. */
+export async function copyExport(
+  autopilot: Autopilot,
+  run: string,
+  targets: readonly Target[],
+): Promise<{readonly copies: string[]; readonly warnings: string[]}> {
+  const {settings, signal, state} = autopilot
+  const copies: string[] = []
+  const warnings: string[] = []
+  for (const target of targets) {
+    const {destination, name, service} = target
+    const original = backupToCopy(autopilot, primaryTarget(settings, service))
+    if (original === undefined || newestIntact(autopilot, target)?.run === original.run) continue
+    if (destination.isSynced || signal.aborted || state.lock(run, name).isErr()) continue
+    const copied = await ensureCopy(autopilot, target, original, {batch: undefined, isResumed: false})
+    if (copied.isOk()) {
+      copies.push(destination.name)
+      warnings.push(...(await maintainTarget(autopilot, {target, time: original.time})).warnings)
+    } else warnings.push(`not copied to ${destination.name}: ${copied.error.message}`)
+    state.unlock(run, name)
+  }
+
+  return {copies, warnings}
 }
 
 /** Returns the targets that receive copies now. */

@@ -4,6 +4,7 @@ import {monitored, silenceOf} from '../settings/monitored.js'
 import type {NotificationEvent, Topic} from '../settings/notification.js'
 import {isAway, newRunId, outcomeOf, type Outcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import {withExport} from '../settings/target.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {RunKind, Step} from '../state/state.js'
@@ -265,7 +266,8 @@ export abstract class ServiceRuns<T extends object, Options extends RunOptions> 
   Options
 > {
   protected targets(names: readonly string[]): Result<readonly ServiceSettings[], Failure> {
-    const {file, services} = this.autopilot.settings
+    const {file} = this.autopilot.settings
+    const services = withExport(this.autopilot.settings)
     const gone = names.find((name) => !services.some((service) => service.name === name))
     return gone === undefined
       ? ok(services.filter(({name}) => names.includes(name)))

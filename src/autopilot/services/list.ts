@@ -1,4 +1,5 @@
 import type {ServiceSettings} from '../settings/settings.js'
+import {clusterExport} from './cluster-export.js'
 import {compose} from './compose.js'
 import {generic} from './generic.js'
 import {lxc, vm} from './guest.js'
@@ -12,5 +13,5 @@ import {systemd} from './systemd.js'
 export const SERVICES: readonly ServiceKind[] = [vm, lxc, host, compose, libvirt, systemd, generic, plugin]
 
 export function kindOf({type}: Pick<ServiceSettings, 'type'>): ServiceKind {
-  return SERVICES.find((kind) => kind.type === type)!
+  return [...SERVICES, clusterExport].find((kind) => kind.type === type)!
 }

@@ -35,6 +35,8 @@ export interface ServiceSettings {
   readonly maxAgeMs?: number
   /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
   readonly storage?: string
+  /** Replaces the primary destination. Only for the export of the cluster. */
+  readonly primary?: BackupSettings
   /** Host of the files. Default: this computer. Not for guests. */
   readonly host?: RemoteHost
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
@@ -214,6 +216,10 @@ export interface AutopilotSettings {
   /** The names, VMIDs and selectors of `except`, as they are written in the config file. */
   readonly except?: readonly (number | string)[]
   readonly services: readonly ServiceSettings[]
+  /** False if `backup.export_cluster` turns the export off. */
+  readonly isExportEnabled: boolean
+  /** The daily export of the cluster. It is stored like a service, but is not among `services`, and has no status of its own. */
+  readonly clusterExport?: ServiceSettings
   /** Services with `enabled: false`. */
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
   readonly drills: readonly Drill[]

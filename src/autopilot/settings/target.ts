@@ -1,8 +1,10 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import type {AutopilotSettings, DestinationSettings, ServiceSettings} from './settings.js'
+import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
 /** Name of the destination that the `backup` section configures. */
 export const PRIMARY = 'backup'
+/** Name and type of the service that stores the exports of the cluster. No other service name can start with an underscore. */
+export const CLUSTER_EXPORT = '_cluster'
 const SHARED_DESTINATION = 'shared-destination'
 
 /** A service together with one of its destinations. */
@@ -26,7 +28,7 @@ export function destinationsOf(settings: Destinations): DestinationSettings[] {
 
 /** Returns the target that receives new backups of a service. */
 export function primaryTarget(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
-  return {name: service.name, service, destination: primaryDestination(settings)}
+  return {name: service.name, service, destination: primaryDestination({backup: service.primary ?? settings.backup})}
 }
 
 /** Returns the primary targets of all services that have backups, including deleted guests. */
@@ -74,8 +76,16 @@ function receives({backup, isSynced, services}: DestinationSettings, service: Se
   // A guest with its own storage is not on the backup server that is synced.
   if (isSynced && service.storage !== undefined) return false
   // A Proxmox storage accepts only the guests of its cluster.
-  const storesFiles = backup.root !== undefined || backup.repository !== undefined
-  return (services?.includes(service.name) ?? true) && (storesFiles || isInCluster(service))
+  return (services?.includes(service.name) ?? true) && (storesFiles(backup) || isInCluster(service))
+}
+
+export function storesFiles({repository, root}: BackupSettings): boolean {
+  return root !== undefined || repository !== undefined
+}
+
+/** Returns the services together with the export of the cluster. */
+export function withExport({clusterExport, services}: AutopilotSettings): readonly ServiceSettings[] {
+  return clusterExport === undefined ? services : [...services, clusterExport]
 }
 
 /** True for the VMs and containers of the Proxmox VE cluster. */

@@ -81,6 +81,7 @@ export const containerFlags = {
 
 /** The format of a container in a file; sizes are in bytes. */
 export const containerSpec = z.strictObject({
+  kind: z.optional(z.enum(['lxc'])),
   name: specField.text,
   template: specField.text,
   ...fieldsOf({...containerOptions, ...keyOption}),

@@ -103,7 +103,8 @@ function checkShared({name, vmid}: GuestFileOptions, guests: number, file = ''):
   })
 }
 
-function withClass<A extends GuestFileOptions>(
+/** Loads the machine class of a guest, and applies its count. */
+export function withClass<A extends GuestFileOptions>(
   ask: A,
   environment: AppEnvironment,
 ): ResultAsync<OptionReader<A>, Failure> {

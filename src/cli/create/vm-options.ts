@@ -107,6 +107,7 @@ export const vmFlags = {
 
 /** The format of a VM in a file; sizes are in bytes. */
 export const vmSpec = z.strictObject({
+  kind: z.optional(z.enum(['vm'])),
   name: specField.text,
   template: specField.text,
   ...fieldsOf(vmOptions),

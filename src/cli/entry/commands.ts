@@ -169,7 +169,13 @@ abstract class EntryChangeCommand extends UndoableCommand {
 
     // If earlier changes are applied as well, nothing can be undone, because their old values are not known.
     if (!isRisky || others.length > 0) return make(plan)
-    return this.keepOrUndo({kind, place, id: target.id, preview: plan.preview}, plan, make)
+    const {riskyChangeOf} = await import('./risky-change.js')
+    const entry =
+      kind.alias !== undefined && plan.preview.action !== 'create'
+        ? await this.unwrap(entries.show(kind, place, target.id))
+        : {}
+    const id = String(entry[kind.alias ?? ''] ?? target.id)
+    return this.keepOrUndo(riskyChangeOf(kind, place, id, plan.preview), plan, make)
   }
 
   private async pendingService() {

@@ -2,14 +2,13 @@ import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {stateFolder} from '../../config/locations.js'
-import {fillPath} from '../../domain/entry/kind.js'
-import {fail, leavesOpen, type Failure} from '../../domain/failure.js'
+import {fail, failure, leavesOpen, type Failure} from '../../domain/failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
-import type {UndoableChange} from '../../services/entry/undo.js'
 import type {Plan, TaskResult} from '../../services/operation/plan.js'
+import type {Target} from '../../services/resource/revert.js'
 import {BaseCommand} from '../base-command.js'
 import {createPrompt} from '../terminal/prompt.js'
-import type {Job, Order, Outcome, Reply} from './watchdog.js'
+import type {Answer, Job, Order, Outcome, Reply} from './watchdog.js'
 
 const CONFIRM_MS = 60_000
 /** Longer than the prompt, so that the watchdog accepts an answer from the last second. */
@@ -19,6 +18,15 @@ const FIREWALL_MS = 12_000
 
 /** Warning before the network of a node changes. */
 export const MAY_CUT_OFF = 'If the node cannot be reached afterwards, only its own screen can undo that.'
+
+/** A change that can block access to the server. */
+export interface RiskyChange {
+  /** Names the change in the log. */
+  readonly title: string
+  readonly targets: readonly Target[]
+  /** True if one request changes the targets. */
+  readonly isAtomic: boolean
+}
 
 /** A change with a running watchdog. */
 interface Guard {
@@ -43,7 +51,7 @@ export abstract class UndoableCommand extends BaseCommand {
    * @param remains hint about the parts of the plan that an undo leaves in place
    */
   protected async keepOrUndo<P extends object, D extends TaskResult, T>(
-    change: UndoableChange,
+    change: RiskyChange,
     plan: Plan<P, D>,
     make: (guarded: Plan<P, D>) => Promise<T>,
     remains?: string,
@@ -59,26 +67,52 @@ export abstract class UndoableCommand extends BaseCommand {
       })
     const making = make({...plan, apply})
     const checking = making.then(() => guard && this.reasonToUndo(change, guard))
-    const reason = await checking.catch((error: unknown) => (error instanceof Error ? error.message : String(error)))
-    if (guard === undefined) return making
+    const reason = await checking.catch(messageOf)
+    const undone = guard && (await this.settle(guard, reason))
+    if (undone === undefined) return checking.then(() => making)
+    const hint = undone.hint ?? remains
+    return this.fail(undone.kind, undone.message, hint === undefined ? {} : {hint})
+  }
 
+  /** Like `keepOrUndo` for one step of a plan, after which the plan can go on. */
+  protected async keepOrUndoStep(
+    change: RiskyChange,
+    run: () => ResultAsync<void, Failure>,
+  ): Promise<Result<void, Failure>> {
+    const armed = await this.arm(change)
+    if (armed.isErr()) return err(armed.error)
+    const guard = armed.value
+    const running = Promise.resolve().then(run)
+    const checking = running.then((result) => {
+      guard.report(result)
+      return result.isOk() ? this.reasonToUndo(change, guard) : result.error.message
+    })
+    const undone = await this.settle(guard, await checking.catch(messageOf))
+    return undone === undefined ? checking.then(() => running) : err(undone)
+  }
+
+  /** @returns `rolled-back` or `rollback-failed`, or undefined if the change is kept or was never made */
+  private async settle(guard: Guard, reason: string | undefined): Promise<Failure | undefined> {
     if (reason !== undefined) this.progress.start('undo the change')
     const outcome = await guard.finish(reason)
     this.progress.stop()
-    if (outcome.type === 'kept' || outcome.type === 'unchanged') return checking.then(() => making)
+    if (outcome.type === 'kept' || outcome.type === 'unchanged') return undefined
     const {outcomeText} = await import('./watchdog.js')
     const text = outcomeText(outcome)
     // After a signal, the error message only names the signal.
     if (this.signal.aborted) this.note(text)
-    if (outcome.type === 'failed') this.fail('rollback-failed', text, {hint: 'Undo it on the console of the node'})
-    return this.fail('rolled-back', text, remains === undefined ? {} : {hint: remains})
+    return outcome.type === 'failed'
+      ? failure('rollback-failed', text, {hint: 'Undo it on the console of the node'})
+      : failure('rolled-back', text)
   }
 
   /** Starts the watchdog, and waits until it has logged in. */
-  private async arm(change: UndoableChange): Promise<Result<Guard, Failure>> {
+  private async arm(change: RiskyChange): Promise<Result<Guard, Failure>> {
     const {receiver, undoChange} = await import('./watchdog.js')
     const {startDetached} = await import('../process/detached.js')
-    const job = await this.jobFor(change)
+    const prepared = await this.jobFor(change)
+    if (prepared.isErr()) return cannotArm(prepared.error)
+    const job = prepared.value
     const {stdin, stdout} = this.runtime.startWatchdog?.() ?? startDetached('__watchdog')
     const send = (message: Job | Order): void => void stdin.write(`${JSON.stringify(message)}\n`)
     const receive = receiver(stdout)
@@ -87,14 +121,7 @@ export abstract class UndoableCommand extends BaseCommand {
     if (first?.type !== 'armed' || this.signal.aborted) {
       send({type: 'rejected'})
       stdin.end()
-      const cause = first?.type === 'failed' ? first.failure : {kind: 'unexpected' as const, message: 'it has exited'}
-      return fail(
-        cause.kind,
-        `nothing was changed: cannot start the process that undoes the change: ${cause.message}`,
-        {
-          hint: 'Try again. To make the change without an undo, add --yes',
-        },
-      )
+      return cannotArm(first?.type === 'failed' ? first.failure : failure('unexpected', 'it has exited'))
     }
 
     const leave = this.interruption.enterCritical(`The change is undone in the background. See ${job.logFile}`)
@@ -104,11 +131,10 @@ export abstract class UndoableCommand extends BaseCommand {
     this.signal.addEventListener('abort', () => stop.abort())
     const heartbeat = setInterval(() => send({type: 'wait'}), HEARTBEAT_MS)
     this.note(`if this session is lost, the change is undone and the result is logged in ${job.logFile}`)
-    let state: 'made' | 'rejected' | undefined
+    let state: Answer | undefined
     const withoutWatchdog = async (reason: string | undefined): Promise<Outcome> => {
       if (reason === undefined) return {type: 'kept'}
-      if (state === 'made') return undoChange(await this.pve(), change, reason)
-      if (state === 'rejected') return {type: 'unchanged'}
+      if (state !== undefined) return undoChange(await this.pve(), job, reason, state)
       return {type: 'failed', failure: {kind: 'unexpected', message: 'the process that undoes it has exited'}}
     }
 
@@ -120,7 +146,7 @@ export abstract class UndoableCommand extends BaseCommand {
       },
       report(result) {
         if (result.isErr() && leavesOpen(result.error)) return
-        state = result.isOk() ? 'made' : 'rejected'
+        state = result.isOk() ? 'made' : change.isAtomic ? 'rejected' : 'stopped'
         send({type: state})
       },
       async finish(reason) {
@@ -135,24 +161,25 @@ export abstract class UndoableCommand extends BaseCommand {
     })
   }
 
-  private async jobFor({kind, ...change}: UndoableChange): Promise<Job> {
-    const {id, place, preview} = change
-    const target = [kind.noun, id].join(' ').trim()
+  private async jobFor({isAtomic, targets, title}: RiskyChange): Promise<Result<Job, Failure>> {
+    const {RevertService} = await import('../../services/resource/revert.js')
     const {name} = await this.settings()
-    return {
+    return (await this.use(RevertService)).record(targets).map(async (recorded) => ({
       session: await (await this.connection()).session(),
-      noun: kind.noun,
-      change,
-      title: `${name}: ${preview.action} ${target} in ${fillPath(place.base + kind.path, place.values)}`,
+      recorded,
+      isAtomic,
+      title: `${name}: ${title}`,
       logFile: path.join(stateFolder(this.environment), 'undo.log'),
       silenceMs: SILENCE_MS,
-    }
+    }))
   }
 
   /** Returns undefined if the server is still reachable and the user confirms the change. */
-  private async reasonToUndo({kind}: UndoableChange, guard: Guard): Promise<string | undefined> {
+  private async reasonToUndo({targets}: RiskyChange, guard: Guard): Promise<string | undefined> {
     const {signal} = guard
-    if (kind.pending === undefined && (await this.isBlocked(signal))) return 'it blocked this machine'
+    const isFirewall = targets.some(({kind}) => kind === 'firewall')
+    if (isFirewall && (await this.isBlocked(signal))) return 'it blocked this machine'
+    this.progress.stop()
     guard.startCountdown()
     const ask = (limited: AbortSignal) =>
       createPrompt(this.runtime, {noInput: false, signal: limited}).confirm(
@@ -170,4 +197,14 @@ export abstract class UndoableCommand extends BaseCommand {
     const fresh = await this.connectTo(await this.settings())
     return (await fresh.request('get', '/version')).isErr()
   }
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}
+
+function cannotArm({kind, message}: Failure): Result<never, Failure> {
+  return fail(kind, `nothing was changed: cannot start the process that undoes the change: ${message}`, {
+    hint: 'Try again. To make the change without an undo, add --yes',
+  })
 }

@@ -3,13 +3,12 @@ import path from 'node:path'
 import {createInterface} from 'node:readline'
 import type {Readable, Writable} from 'node:stream'
 
-import * as networkKinds from '../../domain/entry/network.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import type {Failure} from '../../domain/failure.js'
 import {oneLine} from '../../domain/text/lines.js'
 import {resumeSession, type Connection} from '../../proxmox/connection.js'
 import type {Session} from '../../proxmox/settings.js'
 import {Pve} from '../../repositories/pve.js'
-import {UndoService, type UndoableChange} from '../../services/entry/undo.js'
+import {RevertService, type InFlight, type Recorded} from '../../services/resource/revert.js'
 import {printable} from '../output/text-width.js'
 import {timingOf} from '../process/environment.js'
 import {outside} from '../process/outside.js'
@@ -22,9 +21,10 @@ import {processRuntime, type Runtime} from '../process/runtime.js'
 
 export interface Job {
   readonly session: Session
-  /** The noun of the kind of entry. */
-  readonly noun: string
-  readonly change: Omit<UndoableChange, 'kind'>
+  /** The resources to restore. */
+  readonly recorded: readonly Recorded[]
+  /** True if one request changes the recorded settings. */
+  readonly isAtomic: boolean
   /** Names the change in the log. */
   readonly title: string
   readonly logFile: string
@@ -32,10 +32,11 @@ export interface Job {
   readonly silenceMs: number
 }
 
-/** `made`: the server accepted the change. `rejected`: it certainly did not. `wait`: the command is still working. */
-export type Order =
-  | {readonly type: 'keep' | 'made' | 'rejected' | 'wait'}
-  | {readonly type: 'undo'; readonly reason: string}
+/** `made`: the server accepted the change. `rejected`: it certainly did not. `stopped`: it rejected one of several requests. */
+export type Answer = 'made' | 'rejected' | 'stopped'
+
+/** `wait`: the command is still working. */
+export type Order = {readonly type: Answer | 'keep' | 'wait'} | {readonly type: 'undo'; readonly reason: string}
 
 export type Outcome =
   | {readonly type: 'failed'; readonly failure: Failure}
@@ -61,7 +62,8 @@ export async function runWatchdog(input: Readable, output: Writable, runtime: Ru
   const job = await receive<Job>()
   if (job === undefined) return
   const timing = timingOf(runtime)
-  const connection = resumeSession(job.session, {clock: timing, random: timing.random})
+  // A firewall that locks us out blocks new connections, so all requests share the one that is kept open.
+  const connection = resumeSession(job.session, {clock: timing, random: timing.random}, 1)
   const watchdog = new Watchdog(job, new Pve(connection, timing, outside), runtime)
   reply(await watchdog.guard(() => receive<Order>(), reply).finally(() => connection.close()))
 }
@@ -76,10 +78,15 @@ export function receiver(input: Readable): <T>() => Promise<T | undefined> {
       .catch(() => undefined)
 }
 
-/** Undoes a change, and describes the result. See `UndoService.undo` for `before`. */
-export async function undoChange(pve: Pve, change: UndoableChange, reason: string, before?: string): Promise<Outcome> {
-  return (await pve.service(UndoService).undo(change, before)).match(
-    (type): Outcome => (type === 'undone' ? {type, reason} : {type}),
+/**
+ * Undoes a change, and describes the result.
+ * @param answer undefined if it is unknown whether the server received the change
+ */
+export async function undoChange(pve: Pve, job: Job, reason: string, answer: Answer | undefined): Promise<Outcome> {
+  if (answer === 'rejected') return {type: 'unchanged'}
+  const inFlight: InFlight = answer === undefined ? (job.isAtomic ? 'only' : 'last') : 'none'
+  return (await pve.service(RevertService).revert(job.recorded, inFlight)).match(
+    (type): Outcome => (type === 'undone' || answer === 'made' ? {type: 'undone', reason} : {type}),
     (failed) => ({type: 'failed', failure: failed}),
   )
 }
@@ -92,7 +99,7 @@ export function outcomeText(outcome: Outcome): string {
 }
 
 class Watchdog {
-  #isMade = false
+  #answer: Answer | undefined
 
   constructor(
     private readonly job: Job,
@@ -102,26 +109,22 @@ class Watchdog {
 
   async guard(receive: () => Promise<Order | undefined>, reply: (message: Reply) => void): Promise<Outcome> {
     const {job, pve, runtime} = this
-    const kind = Object.values(networkKinds).find(({noun}) => noun === job.noun)
-    if (kind === undefined) return {type: 'failed', failure: failure('unexpected', `cannot undo a ${job.noun}`)}
-    const change = {...job.change, kind}
-    // This request also proves that the login works, before anything is changed.
-    const before = await pve.service(UndoService).snapshot(change)
-    if (before.isErr()) return {type: 'failed', failure: before.error}
+    const prepared = await pve.service(RevertService).prepare()
+    if (prepared.isErr()) return {type: 'failed', failure: prepared.error}
 
     // At logout and shutdown, systemd signals every process. The handlers stay until the undo is finished.
     const stop = new AbortController()
     const subscriptions = (['SIGHUP', 'SIGINT', 'SIGTERM'] as const).map((signal) =>
       runtime.onSignal(signal, () => stop.abort()),
     )
-    const stopKeepAlive = kind.pending === undefined ? keepAlive(pve.connection) : undefined
+    const stopKeepAlive = job.recorded.some(({kind}) => kind === 'firewall') ? keepAlive(pve.connection) : undefined
     this.log('waiting for confirmation')
     reply({type: 'armed'})
     const order = await this.finalOrder(receive, stop.signal)
     await stopKeepAlive?.()
     const outcome: Outcome =
       order.type === 'undo'
-        ? await undoChange(pve, change, order.reason, this.#isMade ? undefined : before.value)
+        ? await undoChange(pve, job, order.reason, this.#answer)
         : {type: order.type === 'keep' ? 'kept' : 'unchanged'}
     this.log(outcomeText(outcome))
     for (const unsubscribe of subscriptions) unsubscribe()
@@ -141,7 +144,7 @@ class Watchdog {
       const order = await Promise.race([receive(), stopped, silence])
       clearTimeout(timer)
       if (order === undefined) return {type: 'undo', reason: 'the command ended without a confirmation'}
-      if (order.type === 'made') this.#isMade = true
+      if (order.type === 'made' || order.type === 'stopped') this.#answer = order.type
       else if (order.type !== 'wait') return order
     }
   }

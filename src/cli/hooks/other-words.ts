@@ -52,7 +52,6 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['view', SHOW],
   ['cluster-info', ['cluster status']],
   ['api-resources', ['api paths']],
-  ['apply', ['vm create --file FILE', 'network apply', 'sdn apply']],
   ['info', SHOW],
   ['inspect', SHOW],
   ['details', SHOW],

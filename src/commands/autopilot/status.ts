@@ -1,10 +1,8 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/catalog/survival.js'
-import {openFindingLines} from '../../autopilot/cli/findings.js'
+import {openFindingLines, statusReminders} from '../../autopilot/cli/findings.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/jobs/scrub.js'
-import {kitReminders} from '../../autopilot/recovery/passwords.js'
-import {CopyRuns} from '../../autopilot/jobs/replicate.js'
 import {Survival} from '../../autopilot/recovery/survival.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {copyTargets, primaryTarget} from '../../autopilot/settings/target.js'
@@ -57,8 +55,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     if (flags.lost !== undefined)
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
     await this.warnOfUnlisted(autopilot)
-    for (const reminder of await kitReminders(autopilot)) this.note(reminder)
-    for (const reminder of autopilot.part(CopyRuns).reminders(copies)) this.note(reminder)
+    for (const reminder of await statusReminders(autopilot, copies)) this.note(reminder)
     await this.deliver(autopilot)
     const processId = state.daemonProcess(settings.file)
     if (this.format === 'table') this.note(daemonText(processId, this.fileWords))

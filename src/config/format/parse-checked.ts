@@ -14,22 +14,19 @@ import {
 import type {ZodMiniType} from 'zod/mini'
 import type {$ZodIssue} from 'zod/v4/core'
 
-import {dictionary} from '../../domain/dictionary.js'
-import {closest} from '../../domain/text/suggest.js'
+import {findingsOf, type Vocabulary} from './findings.js'
 import type {Finding} from './cross-checks.js'
 import type {Problem} from '../problem.js'
 
-export interface TextForm<T> {
+export interface TextForm<T> extends Vocabulary {
   /** Schema of the values. Its objects must be strict, so that unknown keys are reported. */
   readonly schema: ZodMiniType<T>
-  /** The allowed keys at a path, for "did you mean". */
-  readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
-  /** Returns how to write the value at a path, if there are several ways. If undefined, the value can be a text or a list of texts. */
-  readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
   /** Read numbers as text, so that `0900` and `1.10` keep their zeros. */
   readonly exactNumbers?: boolean
   /** Additional checks; must accept invalid values too. */
   readonly crossChecks?: (value: unknown) => Finding[]
+  /** Replaces the standard findings for an issue, unless it returns undefined. */
+  readonly explain?: (issue: $ZodIssue, value: unknown) => Finding[] | undefined
 }
 
 /** Reads YAML or JSON, and reports all problems with their positions. An empty text is an empty map. */
@@ -53,6 +50,34 @@ export function parseEach<T>(
   form: TextForm<T>,
   several = true,
 ): Result<Values<T>, Problem[]> {
+  return readValues(text, file, {exactNumbers: form.exactNumbers === true, several}).andThen((read) => {
+    const checked = read.map((located) => checkValue(located, form))
+    const problems = checked.flatMap((result) => (result.isErr() ? result.error : []))
+    if (problems.length > 0) return err(problems)
+    const values = checked.flatMap((result) => (result.isOk() ? [result.value] : []))
+    if (values.length > 0) return ok({values, several: values.length > 1 || read.some(({isListed}) => isListed)})
+    const empty = form.schema.safeParse({})
+    return empty.success
+      ? ok({values: [empty.data], several: false})
+      : err([{file, message: 'is empty', remedy: 'fill it'}])
+  })
+}
+
+/** A value from a file that has not been checked yet. */
+export interface LocatedValue {
+  readonly value: unknown
+  /** True if the value is an item of a list at the top of its document. */
+  readonly isListed: boolean
+  /** Adds the position of its key, or of the closest parent that exists, to a finding. */
+  locate(finding: Finding): Problem
+}
+
+/** Parses YAML or JSON without checking it against a schema. Empty documents are skipped. */
+export function readValues(
+  text: string,
+  file: string,
+  {exactNumbers, several}: {readonly exactNumbers: boolean; readonly several: boolean},
+): Result<LocatedValue[], Problem[]> {
   const lines = new LineCounter()
   const parsed = parseAllDocuments(text, {lineCounter: lines, merge: true, prettyErrors: false})
   const documents = 'empty' in parsed ? [] : parsed
@@ -68,33 +93,29 @@ export function parseEach<T>(
     return err([problemAt({offset: second.range[0], message: 'contains a second document', remedy})])
   }
 
-  const problems: Problem[] = []
-  const values: T[] = []
-  let isList = false
+  const values: LocatedValue[] = []
   for (const document of documents) {
-    const read = valuesIn(document, form, several)
+    const read = valuesIn(document, {exactNumbers}, several)
     if (read.isErr())
       return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
     for (const {at, value} of read.value) {
-      isList ||= at.length > 0
-      const checked = form.schema.safeParse(value)
-      const findings = [
-        ...(checked.error?.issues ?? []).flatMap((issue) => findingsOf(issue, value, form)),
-        ...(form.crossChecks?.(value) ?? []),
-      ]
-      if (checked.success) values.push(checked.data)
-      for (const finding of findings)
-        problems.push(locate({...finding, path: [...at, ...finding.path]}, document, lines, file))
+      const locateIn = (finding: Finding) => locate({...finding, path: [...at, ...finding.path]}, document, lines, file)
+      values.push({value, isListed: at.length > 0, locate: locateIn})
     }
   }
 
-  if (problems.length > 0)
-    return err(problems.sort((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)))
-  if (values.length > 0) return ok({values, several: isList || values.length > 1})
-  const empty = form.schema.safeParse({})
-  return empty.success
-    ? ok({values: [empty.data], several: false})
-    : err([{file, message: 'is empty', remedy: 'fill it'}])
+  return ok(values)
+}
+
+/** Checks a value, and reports all its problems in the order of their positions. */
+export function checkValue<T>({locate, value}: LocatedValue, form: TextForm<T>): Result<T, Problem[]> {
+  const checked = form.schema.safeParse(value)
+  const findings = [
+    ...(checked.error?.issues ?? []).flatMap((issue) => form.explain?.(issue, value) ?? findingsOf(issue, value, form)),
+    ...(form.crossChecks?.(value) ?? []),
+  ]
+  if (checked.success && findings.length === 0) return ok(checked.data)
+  return err(findings.map(locate).sort((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)))
 }
 
 interface SyntaxProblem {
@@ -176,69 +197,9 @@ function toValue(document: Document): Result<unknown, string> {
   }
 }
 
-/** Never includes the value, which may be a secret. */
-function findingsOf(issue: $ZodIssue, root: unknown, form: TextForm<unknown>): Finding[] {
-  const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a text or a list of texts'
-  const path = issue.path
-  if (issue.code !== 'unrecognized_keys' && valueAt(root, path) === undefined) {
-    return [{path, message: 'is missing', remedy: 'add it'}]
-  }
-
-  switch (issue.code) {
-    case 'unrecognized_keys':
-      return issue.keys.map((key) => {
-        const known = form.knownKeys(path)
-        const near = closest(key, known)
-        return {
-          path: [...path, key],
-          message: 'is not a known key',
-          remedy: near === undefined ? `known are ${known.join(', ')}` : `did you mean ${near}?`,
-        }
-      })
-
-    case 'invalid_type': {
-      const what = NAMES[issue.expected] ?? issue.expected
-      return [{path, message: `is not ${what}`, remedy: `write ${what}`}]
-    }
-
-    case 'invalid_union':
-      return [{path, message: 'is not valid', remedy: severalForms(path)}]
-
-    case 'too_small': {
-      const empty = issue.origin !== 'number' && issue.origin !== 'int'
-      return [
-        {
-          path,
-          message: empty ? 'is empty' : `is less than ${issue.minimum}`,
-          remedy: empty ? 'fill it or remove it' : `use ${issue.minimum} or more`,
-        },
-      ]
-    }
-
-    default:
-      return [{path, message: 'is not valid', remedy: severalForms(path)}]
-  }
-}
-
-function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
-  return path.reduce<unknown>(
-    (value, part) => (value as Readonly<Record<PropertyKey, unknown>> | null | undefined)?.[part],
-    root,
-  )
-}
-
-const NAMES = dictionary<string>({
-  array: 'a list',
-  int: 'a whole number',
-  number: 'a whole number',
-  object: 'a map of keys',
-  record: 'a map of keys',
-  string: 'a text',
-})
-
 /** Position of a finding: its key, or the closest parent that exists. */
 function locate(finding: Finding, document: Document, lines: LineCounter, file: string): Problem {
-  let offset = 0
+  let offset = document.contents?.range?.[0] ?? 0
   let node: unknown = document.contents
   for (const part of finding.path) {
     let next: unknown

@@ -11,8 +11,8 @@ const CLOUD_INIT =
 const RULES: Readonly<Record<GuestType, readonly Rule[]>> = {
   qemu: [
     [/^(?:cores|cpu|cpulimit|cpuunits|numa\d*|smp|sockets|vcpus)$/, ['VM.Config.CPU']],
-    [/^(?:memory|balloon|shares)$/, ['VM.Config.Memory']],
-    [/^(?:acpi|audio0|hotplug|kvm|machine|scsihw|smbios1|tablet|vga|watchdog)$/, ['VM.Config.HWType']],
+    [/^(?:memory|balloon|shares|allow-ksm)$/, ['VM.Config.Memory']],
+    [/^(?:acpi|audio0|hotplug|kvm|machine|rng0|scsihw|smbios1|tablet|vga|watchdog)$/, ['VM.Config.HWType']],
     [/^(?:serial|usb|hostpci|virtiofs|rng)\d*$/, ['VM.Config.HWType']],
     [/^(?:disk|disk-size|boot|bootdisk|tpm|vmstatestorage)$/, ['VM.Config.Disk']],
     [/^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/, ['VM.Config.Disk']],

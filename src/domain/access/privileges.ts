@@ -12,6 +12,12 @@ export function hasOnNode(permissions: Permissions, node: string, privilege: str
   return isGrants(all) && isOn(all[privilege])
 }
 
+/** True if the privilege is granted on `/vms` and propagates to the guests. */
+export function hasOnAllGuests(permissions: Permissions, privilege: string): boolean {
+  const all = permissions['/vms']
+  return isGrants(all) && isOn(all[privilege])
+}
+
 function isGrants(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null
 }

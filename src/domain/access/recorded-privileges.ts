@@ -78,6 +78,7 @@ proxmox image download --node --storage: /nodes Sys.AccessNetwork, /storage Data
 proxmox image list: /storage Datastore.Audit
 proxmox image show: ?
 proxmox image upload --name --node --storage: / Sys.Audit, /storage Datastore.AllocateTemplate, /storage Datastore.Audit
+proxmox inventory: /vms VM.Audit, /vms VM.Monitor
 proxmox iso delete --node --yes: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox iso download --name --node --storage: /nodes Sys.AccessNetwork, /storage Datastore.AllocateTemplate, /storage Datastore.Audit
 proxmox iso list: /storage Datastore.Audit
@@ -262,6 +263,7 @@ proxmox snapshot prune --keep: /vms VM.Audit, /vms VM.Snapshot
 proxmox snapshot rollback --start --yes: /vms VM.Audit, /vms VM.PowerMgmt, /vms VM.Snapshot
 proxmox snapshot rollback --yes: /vms VM.Audit, /vms VM.Snapshot
 proxmox snapshot show: /vms VM.Audit
+proxmox ssh-config --user: /vms VM.Audit, /vms VM.Monitor
 proxmox storage add btrfs --path: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add cephfs --monhost: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add cifs --password-stdin --server --share --username: /storage Datastore.Allocate, /storage Datastore.Audit
@@ -421,8 +423,10 @@ proxmox vm wait --for: /vms VM.Audit, /vms VM.Monitor
 top --jq: /nodes Sys.Audit, /storage Datastore.Audit, /vms VM.Audit
 `,
   '9.2': `
+proxmox inventory: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox replication create: ?
 proxmox replication list: ?
+proxmox ssh-config --user: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox vm agent fsfreeze freeze: /vms VM.Audit, /vms VM.GuestAgent.FileSystemMgmt
 proxmox vm agent fsfreeze status: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox vm agent fsfreeze thaw: /vms VM.Audit, /vms VM.GuestAgent.FileSystemMgmt

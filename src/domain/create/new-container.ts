@@ -11,7 +11,7 @@ const MIB = 2 ** 20
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
 /** Disk size of Proxmox VE's wizard. The API's default of 4 GiB is full after the first updates. */
-const DEFAULT_DISK_BYTES = 8 * 2 ** 30
+export const DEFAULT_DISK_BYTES = 8 * 2 ** 30
 const DEFAULT_BRIDGE = 'vmbr0'
 
 /** Everything that determines a new container on a certain node. */
@@ -78,10 +78,10 @@ export function newContainerOptions({
   const {features, nesting, privileged = false, sshKeys = []} = setup
   const all = [...((nesting ?? !privileged) ? ['nesting=1'] : []), ...features]
   const disks = disksOf({creation, setup}).map((spec, index) => [
-    index === 0 ? 'rootfs' : `mp${index - 1}`,
+    index === 0 ? 'rootfs' : (spec.slot ?? `mp${index - 1}`),
     diskValue(spec, storage),
   ])
-  const nets = netsOf({creation, setup}).map((net, index) => [`net${index}`, netValue(net, 'lxc')])
+  const nets = netsOf({creation, setup}).map((net, index) => [net.get('slot') ?? `net${index}`, netValue(net, 'lxc')])
   return {
     ostemplate: volume,
     hostname: name,

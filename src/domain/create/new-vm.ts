@@ -58,7 +58,8 @@ function disksOf({creation, hardware, source}: StorageQuestion): DiskSpec[] {
       ? ([['iothread', '1']] as const)
       : []),
   ])
-  if (source.kind === 'image') return [{source: {kind: 'import', from: source.from}, options: usual}, ...disks]
+  if (source.kind === 'image')
+    return [{source: {kind: 'import', from: source.from}, options: usual, ...hardware.imageDisk}, ...disks]
   if (disks.length > 0 || diskless === true) return [...disks]
   return [{source: {kind: 'new', sizeBytes: creation.diskBytes ?? flavourOf(hardware).diskBytes}, options: usual}]
 }
@@ -144,7 +145,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   }
 
   const cdrom = Object.keys(devices).find((key) => devices[key]?.endsWith(',media=cdrom'))
-  if (Object.keys(cloudInit).length > 0) {
+  if (Object.keys(cloudInit).length > 0 && hardware.hasCloudInitDrive !== true) {
     const slot = cdromSlot(keys)
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})
@@ -164,15 +165,16 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
       memoryBytes: creation.memoryBytes ?? flavour.memoryBytes,
     }),
     ...devices,
-    ...(uefi && {
-      bios: 'ovmf',
-      efidisk0: formatPropertyString([
-        ['', `${storage}:1`],
-        ['efitype', '4m'],
-        ['pre-enrolled-keys', hardware.secureBoot ?? true],
-      ]),
-    }),
-    ...(tpm && {tpmstate0: `${storage}:1,version=v2.0`}),
+    ...(uefi && {bios: 'ovmf'}),
+    ...(uefi &&
+      !keys.has('efidisk0') && {
+        efidisk0: formatPropertyString([
+          ['', `${storage}:1`],
+          ['efitype', '4m'],
+          ['pre-enrolled-keys', hardware.secureBoot ?? true],
+        ]),
+      }),
+    ...(tpm && !keys.has('tpmstate0') && {tpmstate0: `${storage}:1,version=v2.0`}),
     ...(order !== undefined && {boot: order}),
     ...cloudInit,
     ...(creation.pool !== undefined && {pool: creation.pool}),

@@ -4,7 +4,7 @@ import {Secret} from '../text/secret.js'
 
 /** Options of a VM that no privilege allows: only root@pam may set them (docs/proxmox/api.md, "Only root@pam"). */
 const NO_PRIVILEGE =
-  /^(?:affinity|allow-ksm|amd-sev|arch|args|hookscript|hugepages|intel-tdx|ivshmem|keephugepages|lock|rng0|spice_enhancements|vmgenid|parallel\d+)$/
+  /^(?:affinity|amd-sev|arch|args|hookscript|hugepages|intel-tdx|ivshmem|keephugepages|lock|spice_enhancements|vmgenid|parallel\d+)$/
 
 /** The options of a VM that only root@pam with a password may set, each with the reason. */
 export function rootOnlyOptions(options: GuestOptions): {readonly key: string; readonly why: string}[] {

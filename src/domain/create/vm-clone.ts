@@ -70,7 +70,7 @@ export function cloneOptions(
 
   const values = cloudInitValues(cloudInit, config)
   if (values.isErr()) return err(values.error)
-  if (wantsCloudInit(cloudInit, password) && !hasCloudInitDrive(config)) {
+  if (wantsCloudInit(cloudInit, password) && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))) {
     const slot = cdromSlot(keys)
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})

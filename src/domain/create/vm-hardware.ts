@@ -21,6 +21,10 @@ export interface VmHardware {
   readonly disks: readonly DiskSpec[]
   /** Create no disk, not even the default one. */
   readonly diskless?: boolean
+  /** Slot, storage and options of the disk that an image is copied to, instead of the defaults. */
+  readonly imageDisk?: Omit<DiskSpec, 'source'>
+  /** True if the caller adds the cloud-init drive, or has put it into `options`. */
+  readonly hasCloudInitDrive?: boolean
   readonly nets: readonly NetSpec[]
   /** ISO image with the VirtIO drivers, for a second CD-ROM drive: Windows does not include them. */
   readonly drivers?: string

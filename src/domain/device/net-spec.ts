@@ -72,7 +72,10 @@ const CONTAINER_NIC: OptionGrammar = {
   ...SHARED,
 }
 
-/** The options of a NIC by their names in Proxmox VE; a VM's model and MAC address are `model` and `macaddr`. */
+/**
+ * The options of a NIC by their names in Proxmox VE; a VM's model and MAC address are `model` and `macaddr`. For a new guest,
+ * `slot` can request a key such as `net3`.
+ */
 export type NetSpec = ReadonlyMap<string, string>
 
 /**
@@ -123,7 +126,8 @@ export function checkGateways(options: NetSpec, what: string): Result<NetSpec, F
 
 /** The value of `netN` for Proxmox VE: `virtio=BC:…,bridge=vmbr0`, `name=eth0,bridge=vmbr0,ip=dhcp`. */
 export function netValue(net: NetSpec, type: GuestType): string {
-  if (type === 'lxc') return formatPropertyString(net)
-  const {macaddr, model = 'virtio', ...rest} = Object.fromEntries(net)
+  const parts = [...net].filter(([name]) => name !== 'slot')
+  if (type === 'lxc') return formatPropertyString(parts)
+  const {macaddr, model = 'virtio', ...rest} = Object.fromEntries(parts)
   return formatPropertyString([macaddr === undefined ? ['', model] : [model, macaddr], ...Object.entries(rest)])
 }

@@ -45,7 +45,7 @@ export function placeDisks(
   )
 }
 
-/** Assigns the next free `netN` to each NIC. `bridge` and `model` are the defaults. */
+/** Assigns a key to each NIC: its `slot`, or the next free `netN`. `bridge` and `model` are the defaults. */
 export function placeNets(
   nets: readonly NetSpec[],
   taken: ReadonlySet<string>,
@@ -54,10 +54,10 @@ export function placeNets(
   const used = new Set(taken)
   return Result.combine(
     nets.map((net) => {
-      const index = Array.from({length: NICS}, (_, n) => n).find((n) => !used.has(`net${n}`))
-      if (index === undefined) return fail('usage', `a VM has at most ${NICS} NICs`, {hint: 'Use fewer with --net'})
-      used.add(`net${index}`)
-      return ok([`net${index}`, netValue(new Map([['model', model], ['bridge', bridge], ...net]), 'qemu')] as const)
+      const key = net.get('slot') ?? Array.from({length: NICS}, (_, n) => `net${n}`).find((slot) => !used.has(slot))
+      if (key === undefined) return fail('usage', `a VM has at most ${NICS} NICs`, {hint: 'Use fewer with --net'})
+      used.add(key)
+      return ok([key, netValue(new Map([['model', model], ['bridge', bridge], ...net]), 'qemu')] as const)
     }),
   )
 }

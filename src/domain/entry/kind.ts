@@ -18,6 +18,8 @@ export interface EntryField {
   readonly isFixed?: boolean
   /** True if an entry cannot be created without the field. */
   readonly isRequired?: true
+  /** True for a flag that the server switches on whenever it is sent, even as `0`. */
+  readonly isOnIfSent?: true
   readonly choices?: readonly string[]
   /** True if lists show the field only on request. */
   readonly isMinor?: boolean
@@ -62,6 +64,8 @@ export interface EntryKind {
   idParts?(id: string): Parameters
   /** True if the identifier of a new entry is part of the path, not a parameter. */
   readonly isNamedByPath?: true
+  /** True if Proxmox VE converts identifiers to lower case, but not the references to them. */
+  readonly isLowerCase?: true
   /** True if the identifier is a position, which a new entry does not have yet. */
   readonly isNumbered?: true
   /** True if entries are parts of something else, so that the commands are `add` and `remove` instead of `create` and `delete`. */

@@ -40,6 +40,7 @@ export const INTERFACE: EntryKind = {
     vlanAware: {
       api: 'bridge_vlan_aware',
       type: 'flag',
+      isOnIfSent: true,
       flag: 'Make the bridge VLAN-aware, so that guests can use VLAN tags.',
     },
     vlans: {api: 'bridge_vids', flag: 'VLAN IDs allowed on the bridge, e.g. "2-4094".', isMinor: true},
@@ -191,6 +192,7 @@ export const IP_SET: EntryKind = {
   path: '/ipset',
   owner: 'firewall',
   id: 'name',
+  isLowerCase: true,
   example: 'trusted',
   fields: {comment: {...comment, isFixed: true}},
 }
@@ -222,6 +224,7 @@ export const SECURITY_GROUP: EntryKind = {
   topic: 'firewall group',
   path: '/cluster/firewall/groups',
   id: 'group',
+  isLowerCase: true,
   example: 'webserver',
   fields: {comment: {...comment, isFixed: true}},
 }

@@ -2,10 +2,13 @@
  * Marks guests that homelab has created: `<!-- homelab: 104 created 2026-12-20T22:50:00.000Z -->`. The web interface does not
  * show comments. A clone inherits the notes, but has another VMID.
  *
- * Until the last step of the creation is done, the time is followed by `unfinished` and the fields of `Unfinished`. The notes are
+ * If `apply` has created the guest, the time is followed by `set=NAME`, which allows that set of files to prune it.
+ *
+ * Until the last step of the creation is done, the mark ends with `unfinished` and the fields of `Unfinished`. The notes are
  * the only free text that a clone request accepts, so the guest never exists without the mark.
  */
-const MARK = /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
+const MARK =
+  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
 
 /** The facts that a retry needs to finish a guest, and cannot read from its half-changed configuration. */
 export interface Unfinished {
@@ -15,19 +18,24 @@ export interface Unfinished {
   readonly devices: readonly string[]
   /** Key of the template's boot disk. */
   readonly bootDisk?: string
+  /** True if `apply --empty-disks` has created the guest. */
+  readonly isBlank?: boolean
 }
 
 /** The contents of the mark. */
 export interface Origin {
   /** In ms since 1970. */
   readonly createdMs: number
+  /** The set of files that has created the guest. The name contains only letters, digits and `_.-`. */
+  readonly set?: string | undefined
   readonly unfinished?: Unfinished | undefined
 }
 
 /** Adds the mark to the notes of a guest, and removes any other, e.g. that of the guest it was cloned from. */
-export function withOrigin(notes: unknown, vmid: number, {createdMs, unfinished}: Origin): string {
+export function withOrigin(notes: unknown, vmid: number, {createdMs, set, unfinished}: Origin): string {
+  const owner = set === undefined ? '' : ` set=${set}`
   const state = unfinished === undefined ? '' : ` ${unfinishedText(unfinished)}`
-  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${state} -->`
+  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${owner}${state} -->`
   return `${withoutOrigin(notes)}\n\n${mark}`.trimStart()
 }
 
@@ -39,10 +47,10 @@ export function withoutOrigin(notes: unknown): string {
 /** Reads the mark of a guest; undefined if homelab did not create the guest, or if the mark was removed. */
 export function readOrigin(notes: unknown, vmid: number): Origin | undefined {
   const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
-  const [, , time = '', state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
+  const [, , time = '', set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
   const createdMs = Date.parse(time)
   if (Number.isNaN(createdMs)) return undefined
-  return state === undefined ? {createdMs} : {createdMs, unfinished: parseUnfinished(state)}
+  return {createdMs, ...(set !== undefined && {set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
 }
 
 /** When homelab created the guest, in ms since 1970; undefined if it did not, or if the mark was removed. */
@@ -50,17 +58,22 @@ export function createdAt(notes: unknown, vmid: number): number | undefined {
   return readOrigin(notes, vmid)?.createdMs
 }
 
-function unfinishedText({bootDisk, devices, template}: Unfinished): string {
+function unfinishedText({bootDisk, devices, isBlank, template}: Unfinished): string {
   const fields = Object.entries({template, devices, boot: bootDisk === undefined ? [] : [bootDisk]})
     // These words come from the server, and must not end the comment.
     .map(([name, words]) => `${name}=${words.filter((word) => /^[\w.-]+$/.test(word)).join(',')}`)
     .filter((field) => !field.endsWith('='))
-  return ['unfinished', ...fields].join(' ')
+  return ['unfinished', ...fields, ...(isBlank === true ? ['disks=empty'] : [])].join(' ')
 }
 
 function parseUnfinished(text: string): Unfinished {
   const fields = new Map(text.split(' ').map((field) => field.split('=') as [string, string | undefined]))
   const words = (name: string): string[] => fields.get(name)?.split(',') ?? []
   const [bootDisk] = words('boot')
-  return {template: words('template'), devices: words('devices'), ...(bootDisk !== undefined && {bootDisk})}
+  return {
+    template: words('template'),
+    devices: words('devices'),
+    ...(bootDisk !== undefined && {bootDisk}),
+    ...(fields.get('disks') === 'empty' && {isBlank: true}),
+  }
 }

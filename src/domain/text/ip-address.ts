@@ -43,8 +43,8 @@ const isIn = (...networks: readonly string[]) => {
 export const isLoopback = isIn('127.0.0.0/8', '::1/128')
 /** 169.254.0.0/16 and fe80::/10, which are only valid within one network segment. */
 export const isLinkLocal = isIn('169.254.0.0/16', 'fe80::/10')
-const isNobody = isIn('0.0.0.0/8', '224.0.0.0/3', '::/128', 'ff00::/8')
-/** True for addresses that a single machine can have: not 0.0.0.0, `::`, multicast or broadcast. */
+const isNobody = isIn('0.0.0.0/8', '224.0.0.0/3', '::/128', '::ffff:0:0/96', 'ff00::/8')
+/** True for addresses that a single machine can have: not 0.0.0.0, `::`, multicast, broadcast or IPv4-mapped (`::ffff:127.0.0.1`). */
 export const isUnicast = (ip: IpAddress): boolean => !isNobody(ip)
 /** Private IPv6 addresses, fc00::/7. */
 export const isUniqueLocal = isIn('fc00::/7')

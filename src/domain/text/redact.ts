@@ -7,6 +7,7 @@ const SHORTEST_SECRET = 4
 /** Parameters of Proxmox VE's API whose values are, or may be, secret. */
 const SECRET_PARAMETERS = new Set([
   'cipassword',
+  'client-key',
   'confirmation-password',
   'content',
   'csrfpreventiontoken',
@@ -14,10 +15,13 @@ const SECRET_PARAMETERS = new Set([
   'eab-hmac-key',
   'encryption-key',
   'env',
+  'header',
   'input-data',
   'key',
   'keyring',
+  'keys',
   'master-pubkey',
+  'otel-headers',
   'otp',
   'password',
   'secret',
@@ -29,9 +33,13 @@ const SECRET_PARAMETERS = new Set([
   'vncticket',
 ])
 
-/** True if a parameter of this name may contain a secret. */
-export function isSecretParameter(name: string): boolean {
-  return SECRET_PARAMETERS.has(name.toLowerCase())
+/** Other values that carry a secret: URLs with a password, a query or the token of a chat service, and options such as `key=`. */
+const SECRET_VALUE =
+  /^\w+:\/\/([^/]*@|.*(\?|\/api\/webhooks\/|slack\.com\/services\/|telegram\.org\/bot))|(^|,)(key|pass\w*|secret)=/
+
+/** True if a parameter may contain a secret, judging by its name or its value. */
+export function isSecretParameter(name: string, value = ''): boolean {
+  return SECRET_PARAMETERS.has(name.toLowerCase()) || SECRET_VALUE.test(value)
 }
 
 /**

@@ -93,7 +93,10 @@ function definitionFrom(row: Fields): StorageDefinition {
   return defined({
     storage: asText(row.storage) ?? '',
     type,
-    content: wordsOf(asText(row.content)).filter((kind) => kind !== 'none'),
+    // Proxmox VE returns the content types in random order.
+    content: wordsOf(asText(row.content))
+      .filter((kind) => kind !== 'none')
+      .sort(),
     shared: asFlag(row.shared) || SHARED_TYPES.has(type),
     enabled: !asFlag(row.disable),
     nodes: nodes.length > 0 ? nodes : undefined,

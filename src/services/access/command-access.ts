@@ -45,7 +45,7 @@ export class CommandAccess extends Service {
           const uses = recordedUses(line, release)
           if (uses.length === 0) {
             return fail('not-found', `the privileges for "${line.command}" are not known`, {
-              hint: 'run it: the error of a refused request names the missing privilege',
+              hint: unknownPrivilegesHint(line.command),
             })
           }
 
@@ -156,3 +156,10 @@ function flagsToRepeat({args, newGuests, options}: CommandLine): readonly string
 
 const toWhom = ({kind}: Grantee): string =>
   kind === 'token' ? ' to the token (or to its user, if the token has no privilege separation)' : ''
+
+function unknownPrivilegesHint(command: string): string {
+  if (/^proxmox (diff|export|plan)$/.test(command)) return 'Grant the role PVEAuditor on /'
+  if (/^proxmox (apply|undo)$/.test(command))
+    return 'They depend on the changes. The role Administrator on / covers all kinds of resources'
+  return 'run it: the error of a refused request names the missing privilege'
+}

@@ -260,8 +260,10 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
       send: (vmid) => {
         const options = this.cloneOptions(guest.name, vmid, candidate)
         return this.config(source).andThen((config) => {
-          const unfinished = this.finishOn(candidate, config).isMarked ? unfinishedClone(source, config) : undefined
-          const origin = {createdMs: this.pve.serverClock.now(), unfinished}
+          const {handover} = this.order.request
+          const isMarked = handover !== undefined || this.finishOn(candidate, config).isMarked
+          const unfinished = isMarked ? unfinishedClone(source, config) : undefined
+          const origin = {createdMs: this.pve.serverClock.now(), unfinished, ...handover}
           const description = withOrigin(options.description ?? config['description'], vmid, origin)
           return guests.clone(source, {...options, description})
         })

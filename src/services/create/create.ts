@@ -30,11 +30,12 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
   /** Describes a request for `ExistingGuests`, which compares or completes a guest that already has the name. */
   expected(request: R): Expected {
     const {creation} = this.preparation
-    const {layers, name, node, start, vmid, waitFor} = request
+    const {handover, layers, name, node, start, vmid, waitFor} = request
     // Defaults are for new guests only. The disk size and storage of a machine class do not apply to every source.
     const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
     const explicit = {...ofClass, ...layers.requested}
     return {
+      handover,
       name,
       start,
       waitFor,
@@ -84,7 +85,7 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
   }
 
   private async create(
-    {guest, sharesName, vmid: firstVmid}: PreparedGuest,
+    {guest, keepsMark, sharesName, vmid: firstVmid}: PreparedGuest,
     options: ApplyOptions,
   ): Promise<Result<CreatedGuest, Failure>> {
     const {name, warnings: known} = guest
@@ -106,7 +107,11 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
     const fresh = {vmid, name, type, node, made: what} as const
     const claimed = sharesName ? ok(undefined) : await this.names.settle(fresh, options)
     if (claimed.isErr()) return err(claimed.error)
-    const finished = await this.finisher.finish(fresh, {...finish, sharesName}, options)
+    const finished = await this.finisher.finish(
+      fresh,
+      {...finish, sharesName, ...(keepsMark && {isMarked: false})},
+      options,
+    )
     return finished.map(({status, steps: later, warnings}) => {
       for (const text of warnings) options.onWarning?.(`${name}: ${text}`)
       const steps = [...made.value.steps, ...later]

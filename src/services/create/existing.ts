@@ -28,7 +28,7 @@ import type {UnfinishedGuest} from './sources.js'
 type Config = Readonly<Record<string, unknown>>
 
 /** What a command with `--if-not-exists` expects of an existing guest. */
-export interface Expected extends Pick<GuestCreateRequest, 'name' | 'start' | 'waitFor'> {
+export interface Expected extends Pick<GuestCreateRequest, 'handover' | 'name' | 'start' | 'waitFor'> {
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
   /** Returns the steps that complete an unfinished guest. Absent if the command cannot complete one. */
@@ -110,7 +110,8 @@ export class ExistingGuests extends Service {
       }))
   }
 
-  private resume(guest: Guest, mark: Unfinished, expected: Expected): ResultAsync<ExistingPlan, Failure> {
+  /** Plans the steps that an interrupted command has left undone. */
+  resume(guest: Guest, mark: Unfinished, expected: Expected): ResultAsync<ExistingPlan, Failure> {
     const {resume, start, waitFor} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
@@ -131,7 +132,7 @@ export class ExistingGuests extends Service {
             ),
           start,
           waitFor,
-          isMarked: true,
+          isMarked: expected.handover === undefined,
           isRunning: guest.status === 'running',
           // The guest may have been used since the first attempt, so it is never removed.
           removeOnFailure: false,

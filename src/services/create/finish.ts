@@ -2,7 +2,7 @@ import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {allocatesVolume, finishHint} from '../../domain/create/unfinished.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {readOrigin, withOrigin} from '../../domain/guest-config/origin.js'
+import {readOrigin, withOrigin, withoutOrigin} from '../../domain/guest-config/origin.js'
 import {topicOf, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {isAlreadyRunning, isGuestNotThere} from '../../repositories/failure.js'
@@ -190,14 +190,19 @@ export class GuestFinishService extends Service {
   }
 
   /** Marks the guest as finished. The notes are read again, because they may have changed during a long wait. */
-  private async removeMark(guest: FreshGuest, {warn}: Reporter): Promise<Result<void, Failure>> {
+  async removeMark(guest: GuestOnNode, {warn}: Pick<Reporter, 'warn'>): Promise<Result<void, Failure>> {
     const what = `mark ${guestLabel(guest)} as finished`
     for (let attempt = 1; ; attempt++) {
       const removed = await this.guests.config(guest).andThen((config) => {
         const origin = readOrigin(config['description'], guest.vmid)
         if (origin?.unfinished === undefined) return okAsync(undefined)
-        const description = withOrigin(config['description'], guest.vmid, {createdMs: origin.createdMs})
-        return this.devices.change(guest, what, {description, ...digestOf(config)}, {inTask: false})
+        // A guest that was rebuilt from an export keeps its exact notes, unless a set of files has to recognize it.
+        const description =
+          origin.unfinished.isBlank === true && origin.set === undefined
+            ? withoutOrigin(config['description'])
+            : withOrigin(config['description'], guest.vmid, {...origin, unfinished: undefined})
+        const notes = description === '' ? {delete: 'description'} : {description}
+        return this.devices.change(guest, what, {...notes, ...digestOf(config)}, {inTask: false})
       })
       if (removed.isOk()) return ok(undefined)
       // The guest is complete, so a role that is enough for all requested steps must not make the command fail.

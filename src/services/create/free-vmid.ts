@@ -16,6 +16,11 @@ export class VmidPicker extends Service {
   /** VMIDs that were already chosen in this run, so that guests created at the same time do not get the same one. */
   readonly #given = new Set<number>()
 
+  /** Excludes VMIDs from the choice, because they are meant for other guests. */
+  reserve(vmids: readonly number[]): void {
+    for (const vmid of vmids) this.give(vmid)
+  }
+
   /** VMIDs to try first, for guests that are planned together. */
   async suggest(
     requests: readonly VmidRequest[],

@@ -146,9 +146,9 @@ class PreparedContainers implements PreparedGuests {
   ): Promise<Result<MadeGuest, Failure>> {
     const fetched = await this.pve.service(ContainerSourceService).fetch(this.found, place.node, options)
     if (fetched.isErr()) return err(fetched.error)
-    const {removeOnFailure, source, start, waitFor} = this.request
-    const unfinished = start ? {template: [], devices: []} : undefined
-    const request = {type: 'lxc' as const, ...guest, ...vmidsFor(this.request), parameters, unfinished}
+    const {handover, removeOnFailure, source, start, waitFor} = this.request
+    const unfinished = start || handover !== undefined ? {template: [], devices: []} : undefined
+    const request = {type: 'lxc' as const, ...guest, ...vmidsFor(this.request), parameters, unfinished, handover}
     const made = await this.pve.service(NewGuestService).create(request, place.node, options)
     const {task: download} = fetched.value
     return made.map((submitted) => ({

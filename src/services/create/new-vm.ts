@@ -249,8 +249,9 @@ class PreparedNewVms implements PreparedGuests {
 
     // No steps follow without waiting, and a template that fails is removed.
     const isMarked = hasSteps(finish) && options.detach !== true && this.request.becomesTemplate !== true
-    const unfinished = isMarked ? {template: [], devices: finish.expected ?? []} : undefined
-    const request = {type: 'qemu' as const, ...vm, ...vmidsFor(this.request), parameters, unfinished}
+    const {handover} = this.request
+    const unfinished = isMarked || handover !== undefined ? {template: [], devices: finish.expected ?? []} : undefined
+    const request = {type: 'qemu' as const, ...vm, ...vmidsFor(this.request), parameters, unfinished, handover}
     const made = await this.pve.service(NewGuestService).create(request, place.node, options)
     return made.map((submitted) => ({
       ...place,

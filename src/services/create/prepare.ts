@@ -55,6 +55,8 @@ export interface PreparedGuest {
   readonly vmid: number
   /** True if another guest may have the same name. */
   readonly sharesName: boolean
+  /** True if the caller removes the mark of the unfinished guest. */
+  readonly keepsMark: boolean
 }
 
 /**
@@ -114,7 +116,8 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
         .andThen((found) => this.checkOptions(request, found.guests).map(() => found))
       if (placed.isErr()) return err(aboutOne(placed.error, batch, batches))
       const sharesName = request.allowDuplicate === true
-      guests.push(...placed.value.guests.map((guest) => ({guest, sharesName})))
+      const keepsMark = request.handover !== undefined
+      guests.push(...placed.value.guests.map((guest) => ({guest, sharesName, keepsMark})))
       requests.push(
         ...placed.value.guests.map(({node, vmid}) => defined({vmid, span: vmidsFor(request).vmidsOn?.(node)})),
       )

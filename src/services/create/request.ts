@@ -4,6 +4,7 @@ import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
+import type {Origin} from '../../domain/guest-config/origin.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
 import type {Secret} from '../../domain/text/secret.js'
@@ -32,11 +33,16 @@ export interface GuestCreateRequest {
   readonly allowDuplicate?: boolean
   /** True if the guest becomes a template. Then it needs no memory, and can have the same name as templates on other nodes. */
   readonly becomesTemplate?: boolean
+  /** Present if the caller completes the guest. The guest then stays marked as unfinished. */
+  readonly handover?: Handover | undefined
   /** Returns the user's name for an API option, for error messages. */
   readonly fieldOf?: (option: string) => string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
   readonly rootLogin: boolean
 }
+
+/** What the mark of a guest records for a caller that completes the guest itself. */
+export type Handover = Pick<Origin, 'set'>
 
 /** A request, and how many guests to create. Without a count, a single guest gets the name unchanged. */
 export interface GuestBatch<R> {

@@ -17,6 +17,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {ApplyOptions} from '../operation/plan.js'
+import type {Handover} from './request.js'
 
 /**
  * Maximum number of attempts if other clients take the VMID. The number of VMIDs to choose from doubles each time, so even with
@@ -42,6 +43,7 @@ export interface NewGuestRequest extends NewGuestOptions {
   readonly parameters: GuestOptions
   /** Marks the guest as unfinished, because further steps follow. */
   readonly unfinished?: Unfinished | undefined
+  readonly handover?: Handover | undefined
   /** Type of the task, if it is not `qmcreate` or `vzcreate`. */
   readonly taskType?: string
   /** True if a failed task does not remove the guest. Then there is no retry, because it would create a second one. */
@@ -126,9 +128,9 @@ export class NewGuestService extends Service {
   }
 
   /** Adds the creation time to the notes. A restored guest keeps the notes of its backup. */
-  private marked(vmid: number, {parameters, taskType, unfinished}: NewGuestRequest): GuestOptions {
+  private marked(vmid: number, {handover, parameters, taskType, unfinished}: NewGuestRequest): GuestOptions {
     if (taskType !== undefined) return parameters
-    const origin = {createdMs: this.pve.serverClock.now(), unfinished}
+    const origin = {createdMs: this.pve.serverClock.now(), unfinished, ...handover}
     return {...parameters, description: withOrigin(parameters['description'], vmid, origin)}
   }
 

@@ -76,6 +76,10 @@ export class EntryService extends Service {
     id: string,
     {parameters, secrets = {}}: EntrySettings,
   ): Promise<Result<EntryPlan, Failure>> {
+    if (kind.isLowerCase === true && id !== id.toLowerCase())
+      return fail('usage', `the name of the ${kind.noun} "${id}" must be lower case`, {
+        hint: `Proxmox VE would rename it, and rules with your spelling would not find it. Use "${id.toLowerCase()}"`,
+      })
     const request = this.entries.requestFor(kind, place, 'post', id, {...parameters, ...secrets})
     const checked = await this.releases.release().andThen((release) => this.entries.check(kind, id, request, release))
     if (checked.isErr()) return err(checked.error)

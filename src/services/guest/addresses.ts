@@ -70,8 +70,8 @@ export class AddressService extends Service {
   }
 
   /** Asks the guest agent or the node; fails if they cannot report the addresses. */
-  private ask(guest: GuestRef): ResultAsync<GuestInterface[], Failure> {
-    if (guest.type === 'qemu') return this.interfaces.ofVm(guest).mapErr((failed) => withRemedy(failed, guest))
+  ask(guest: GuestRef, interfaces = this.interfaces): ResultAsync<GuestInterface[], Failure> {
+    if (guest.type === 'qemu') return interfaces.ofVm(guest).mapErr((failed) => withRemedy(failed, guest))
     return this.releases
       .release()
       .andThen((release) =>
@@ -80,7 +80,7 @@ export class AddressService extends Service {
               hint: 'Set a static address in its configuration, or upgrade the server',
               details: {reason: 'release', release, since: '8.1'},
             })
-          : this.interfaces.ofContainer(guest),
+          : interfaces.ofContainer(guest),
       )
       .andThen((found) =>
         found.length > 0
@@ -96,6 +96,7 @@ export class AddressService extends Service {
 /** Reasons why a guest cannot report its addresses. All other failures are about the server or the login, and are passed on. */
 const NOT_TOLD: ReadonlySet<unknown> = new Set([
   'agent-command-disabled',
+  'agent-fell-silent',
   'agent-frozen',
   'agent-not-answering',
   'agent-not-configured',
@@ -104,12 +105,17 @@ const NOT_TOLD: ReadonlySet<unknown> = new Set([
   'release',
 ])
 
+/** True if the guest cannot report its addresses, although the server and the login work. */
+export function isUnreported(why: Failure): boolean {
+  return NOT_TOLD.has(why.details?.reason)
+}
+
 function fromConfiguration(
   cards: readonly ConfiguredCard[],
   request: AddressFilter,
   why: Failure,
 ): Result<GuestAddresses, Failure> {
-  if (!NOT_TOLD.has(why.details?.reason)) return err(why)
+  if (!isUnreported(why)) return err(why)
   const addresses = chooseAddresses(configuredInterfaces(cards), cards, 'config', request)
   return addresses.length === 0 ? err(why) : ok({addresses, source: 'config', insteadOf: why})
 }

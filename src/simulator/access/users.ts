@@ -1,6 +1,6 @@
 import {die} from '../kernel/pve-error.js'
 
-import type {UserRecord} from '../kernel/state.js'
+import type {AclRecord, UserRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 /** Linux accounts that exist on every simulated node. */
@@ -39,13 +39,7 @@ export function removeUser(world: World, userid: string): void {
     if (token.userid === userid) store.of('tokens').delete(key)
   store.of('tfa').delete(userid)
   leaveGroups(world, userid)
-  for (const [key, entry] of [...store.of('acl').entries()]) {
-    const isHis =
-      (entry.type === 'user' && entry.ugid === userid) ||
-      (entry.type === 'token' && entry.ugid.startsWith(`${userid}!`))
-    if (isHis) store.of('acl').delete(key)
-  }
-
+  removeAcl(world, ({ugid}) => ugid === userid || ugid.startsWith(`${userid}!`))
   store.of('users').delete(userid)
 }
 
@@ -63,4 +57,15 @@ export function joinGroups({store}: World, userid: string, groupids: readonly st
     const group = store.of('groups').get(groupid) ?? die(`no such group '${groupid}'`)
     if (!group.users.includes(userid)) store.of('groups').update(groupid, {users: [...group.users, userid]})
   }
+}
+
+/** Removes the matching ACL entries, as Proxmox VE does when their user, role or object is deleted. */
+export function removeAcl({store}: World, matches: (entry: AclRecord) => boolean): void {
+  for (const [key, entry] of [...store.of('acl').entries()]) if (matches(entry)) store.of('acl').delete(key)
+}
+
+/** A text after it was saved in user.cfg and read again: trimmed, and undefined if it is empty (`parse_user_config`). */
+export function savedText(text: string | undefined): string | undefined {
+  const trimmed = text?.replaceAll(/^ +| +$/g, '')
+  return trimmed === '' ? undefined : trimmed
 }

@@ -1,3 +1,4 @@
+import {removeAcl, savedText} from '../access/users.js'
 import {underLock} from '../config/sections.js'
 import {die, type Json} from '../kernel/pve-error.js'
 import {Figures, isEnabledOn} from '../views/node-figures.js'
@@ -24,7 +25,7 @@ export const poolsRoutes: Routes = {
 
   'POST /pools'(call) {
     const poolid = call.required('poolid')
-    const comment = call.text('comment')
+    const comment = savedText(call.text('comment'))
     underLock('create pool failed', () => {
       const pools = call.world.store.of('pools')
       if (pools.has(poolid)) die(`pool '${poolid}' already exists`)
@@ -68,7 +69,8 @@ function withMembers(call: Call, pool: PoolRecord): Json {
     if (!storage) return []
     const members = call.world.members()
     const own = members.find(({node}) => node === call.node && isEnabledOn(storage, node))
-    const node = own ?? members.find((member) => isEnabledOn(storage, member.node))
+    // A disabled storage is listed too (`index` in PVE::API2::Pool).
+    const node = own ?? members.find((member) => isEnabledOn(storage, member.node)) ?? members[0]
     return node ? [storageEntry(figures, storage, node)] : []
   })
   return {...head(pool), members: [...guests, ...storages]}
@@ -120,7 +122,7 @@ function update(call: Call): null {
     store.of('pools').update(pool.poolid, {
       vms: [...vms].sort((a, b) => a - b),
       storages: [...storages].sort(),
-      ...(comment !== undefined && {comment}),
+      ...(comment !== undefined && {comment: savedText(comment)}),
     })
   })
   return null
@@ -141,8 +143,7 @@ function remove(call: Call): null {
     const storage = storages.find((member) => store.of('storages').has(member))
     if (storage !== undefined) die(`pool '${poolid}' is not empty (contains storage '${storage}')`)
     store.of('pools').delete(poolid)
-    for (const [key, entry] of [...store.of('acl').entries()])
-      if (entry.path === `/pool/${poolid}`) store.of('acl').delete(key)
+    removeAcl(call.world, ({path}) => path === `/pool/${poolid}`)
   })
   return null
 }

@@ -11,7 +11,7 @@ export type JobOptions = {readonly [option: string]: PropertyRecord[string]}
 
 const ROOT_ONLY = ['dumpdir', 'job-id', 'script', 'tmpdir']
 const SYSTEM_WIDE = ['bwlimit', 'ionice', 'performance']
-const LISTS = new Set(['exclude', 'exclude-path', 'mailto', 'vmid'])
+const LISTS = new Set(['exclude', 'mailto', 'vmid'])
 const SELECTIONS = ['all', 'exclude', 'pool', 'vmid'] as const
 
 /** Checks that the caller may set the options: some need root, others privileges on the node or the storage. */

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {parsePropertyString} from '../../domain/text/property-string.js'
 import {die, PveError, type Json} from '../kernel/pve-error.js'
 
 import type {Params} from '../kernel/call.js'
@@ -65,4 +66,25 @@ export function sectionValues(params: Params, ...without: readonly string[]): Pr
   return Object.fromEntries(
     Object.entries(params).filter(([key, value]) => !without.includes(key) && value !== undefined && value !== null),
   ) as PropertyRecord
+}
+
+/** Notes after they were saved as comment lines and read again: empty, or with exactly one line break at the end. */
+export function commentLines(text: string): string {
+  const lines = text.split('\n')
+  while (lines.at(-1) === '') lines.pop()
+  return lines.map((line) => `${line}\n`).join('')
+}
+
+/** Splits a property string like Proxmox VE: booleans become numbers, other values stay text. */
+export function propertyObject(
+  text: string,
+  {defaultKey, booleans}: {readonly defaultKey: string | undefined; readonly booleans: readonly string[]},
+): {[key: string]: Json} {
+  const parts = parsePropertyString(text, defaultKey === undefined ? {} : {defaultKey})
+  return Object.fromEntries(
+    [...parts].map(([key, value]) => [
+      key,
+      booleans.includes(key) ? Number(/^(?:1|on|yes|true)$/i.test(value)) : value,
+    ]),
+  )
 }

@@ -11,21 +11,19 @@ export function nextConfig({config, pending}: GuestRecord): GuestConfig {
   return pending ? withOptions(config, pending) : config
 }
 
-/** The reply to `…/pending`: each option with its current value and its pending change. */
-export function pendingList(
-  world: World,
-  guest: GuestRecord,
-  show: (key: string, value: number | string) => number | string = (_key, value) => value,
-): Entry[] {
+/** The reply to `…/pending`: each option with its current value and its pending change. Raw `lxc` lines are not listed. */
+export function pendingList(world: World, guest: GuestRecord, show: (config: GuestConfig) => GuestConfig): Entry[] {
   const {config, pending = {}} = guest
-  const entries: Entry[] = Object.entries(config).map(([key, value]) => ({key, value: show(key, value)}))
+  const entries: Entry[] = Object.entries(show(config))
+    .filter(([key]) => key !== 'lxc')
+    .map(([key, value]) => ({key, value}))
   entries.push({key: 'digest', value: configDigest(world, guest)})
   const byKey = new Map(entries.map((entry) => [entry['key'] as string, entry]))
   for (const [key, value] of Object.entries(pending)) {
     let entry = byKey.get(key)
     if (!entry) entries.push((entry = {key}))
     if (value === null) entry['delete'] = 1
-    else entry['pending'] = show(key, value)
+    else entry['pending'] = value
   }
 
   return entries

@@ -1,4 +1,6 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {commentLines} from '../config/sections.js'
+import {withOptions} from '../guest/guests.js'
 import {uniqueTags} from '../guest/tags.js'
 import {die} from '../kernel/pve-error.js'
 import {hasContent, storageConfig} from '../storage/volumes.js'
@@ -107,7 +109,8 @@ function checkHookScript(world: World, volid: string, node: string): void {
   if (!exists) die(`hookscript: script '${volid}' does not exist`)
 }
 
-/** An option for a reply: descriptions end with a line break. */
-export function shownOption(key: string, value: number | string): number | string {
-  return key === 'description' && !String(value).endsWith('\n') ? `${value}\n` : value
+/** Options for a reply: a description ends with one line break, and an empty one is absent. */
+export function shownOptions(config: GuestConfig): GuestConfig {
+  const description = commentLines(String(config['description'] ?? ''))
+  return withOptions(config, {description: description === '' ? null : description})
 }

@@ -111,7 +111,10 @@ export async function halt(
     await task.sleep(STOP_SECONDS)
   }
 
-  if (!isStopped()) world.store.of('guests').update(vmid, {run: undefined})
+  if (isStopped()) return
+  const stopped = world.store.of('guests').update(vmid, {run: undefined})
+  // `lxc-pve-poststop-hook` applies pending changes
+  if (world.isQuorate(node)) world.store.of('guests').put(vmid, takePending(world, stopped))
 }
 
 /** Shuts a container down, or stops it after the time limit, and starts it again. */

@@ -171,7 +171,8 @@ function changed(
   value: number | string,
 ): GuestConfig {
   if (/^net\d+$/.test(key)) return {...config, [key]: printNetwork(String(value), () => randomMac(world))}
-  if (!/^(?:rootfs|mp\d+)$/.test(key)) return {...config, [key]: value}
+  // `rootfs` is stored as it was sent, even with a wrong size; only `mpN` is checked against its volume
+  if (!/^mp\d+$/.test(key)) return {...config, [key]: value}
   const mountPoint = parseMountPoint(key, value)
   const old = config[key]
   const next = NEW_DISK.test(mountPoint.volume)
@@ -197,7 +198,7 @@ function withoutUsedUnused(config: GuestConfig): GuestConfig {
   )
 }
 
-/** Applies all pending changes, when a container starts. */
+/** Applies all pending changes, when a container stops or starts. */
 export function takePending(world: World, guest: GuestRecord): GuestRecord {
   if (!guest.pending) return guest
   const {pending, run: _run, ...stopped} = guest

@@ -18,10 +18,14 @@ export function checkInterfaces(all: Interfaces): void {
   for (const [iface, value] of all) if (value['type'] === 'bridge') checkBridge(all, iface, value)
 }
 
-/** Refuses an MTU that is larger than that of the parent interface. */
+/** The interfaces that a bridge or a bond consists of. */
+export const portsOf = (value: Interface | undefined, key: 'bridge_ports' | 'slaves'): readonly string[] =>
+  words(value?.[key])
+
+/** Refuses an MTU that is larger than that of the parent interface. A bond without an MTU accepts any (`$check_mtu`). */
 function checkMtu(all: Interfaces, parent: string, child: string): void {
   const [outer, inner] = [all.get(parent)?.['mtu'], all.get(child)?.['mtu']]
-  if (inner === undefined) return
+  if (inner === undefined || (outer === undefined && all.get(parent)?.['type'] === 'bond')) return
   if (Number(outer ?? 1500) < Number(inner))
     die(`interface '${parent}' - mtu ${Number(outer ?? 1500)} is lower than '${child}' - mtu ${Number(inner)}`)
 }

@@ -1,6 +1,6 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {type Json} from '../kernel/pve-error.js'
-import {checkInterfaces, type Interface, type Interfaces} from './interface-checks.js'
+import {checkInterfaces, portsOf, type Interface, type Interfaces} from './interface-checks.js'
 
 import type {World} from '../kernel/world.js'
 
@@ -131,12 +131,14 @@ function keptOptions(iface: string, given: Interface, all: Interfaces): Interfac
   for (const key of ['options', 'options6'] as const) if (Array.isArray(given[key])) kept[key] = given[key]
   for (const [address, netmask, cidr, gateway, method, family] of BY_FAMILY) {
     kept[method] = given[method] ?? 'manual'
-    if (given[method] !== 'static' || !(kept['families'] as readonly string[]).includes(family)) continue
+    if (!(kept['families'] as readonly string[]).includes(family)) continue
+    // the file has the address and the gateway whatever the method is (`__interface_to_string`)
+    keep(gateway)
+    if (given[address] === undefined) continue
     const length = prefixLength(given[netmask])
     kept[address] = given[address]!
     kept[netmask] = length
     kept[cidr] = `${String(given[address])}/${length}`
-    keep(gateway)
   }
 
   for (const key of ['comments', 'comments6'] as const) {
@@ -146,6 +148,8 @@ function keptOptions(iface: string, given: Interface, all: Interfaces): Interfac
 
   keep('mtu')
   keepByType(iface, given, keep, kept)
+  // the members of a bond always start with the node (`__write_etc_network_interfaces`)
+  if ([...all.values()].some((other) => portsOf(other, 'slaves').includes(iface))) kept['autostart'] = 1
   if (given['type'] === 'vlan') Object.assign(kept, vlanOptions(iface, given, all))
   if (given['type'] === 'eth' && kept['exists'] === undefined) kept['exists'] = null
   return kept
@@ -162,7 +166,8 @@ function keepByType(
       keep('bridge_ports', '')
       keep('bridge_stp', 'off')
       keep('bridge_fd', '0')
-      if (Number(given['bridge_vlan_aware'] ?? 0) === 1) {
+      // The writer only tests whether the key is defined, so `0` switches it on too (`__interface_to_string` in pve-common).
+      if (given['bridge_vlan_aware'] !== undefined) {
         kept['bridge_vlan_aware'] = 1
         keep('bridge_vids', '2-4094')
       }

@@ -32,6 +32,7 @@ const ZONE_OPTIONS = dictionary<TypeOptions>({
       'disable-arp-nd-suppression',
       'bridge-disable-mac-learning',
       'rt-import',
+      'vxlan-port',
       'mac',
     ],
   },
@@ -40,8 +41,8 @@ const ZONE_OPTIONS = dictionary<TypeOptions>({
 
 const CONTROLLER_OPTIONS = dictionary<TypeOptions>({
   bgp: {
-    required: ['node', 'asn'],
-    optional: ['peers', 'ebgp', 'ebgp-multihop', 'loopback', 'bgp-multipath-as-path-relax'],
+    required: ['node', 'asn', 'peers'],
+    optional: ['ebgp', 'ebgp-multihop', 'loopback', 'bgp-multipath-as-path-relax'],
   },
   evpn: {required: ['asn'], optional: ['peers', 'fabric']},
   isis: {required: ['isis-domain', 'isis-net', 'isis-ifaces', 'node'], optional: ['loopback']},
@@ -88,6 +89,8 @@ export function sdnValues(
     const type = properties[key]?.type
     if (type === 'boolean') values[key] = ['0', 'false', ''].includes(String(value)) ? 0 : 1
     else if (type === 'integer') values[key] = Number(value)
+    // lists of nodes are stored as sets (`encode_value`)
+    else if (key === 'nodes' || key === 'exitnodes') values[key] = String(value).split(',').sort().join(',')
     else values[key] = value as Json
   }
 

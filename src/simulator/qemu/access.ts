@@ -53,8 +53,10 @@ export function checkDeviceAccess(
         die(`only root can set '${key}' config for ${bus === 'usb' ? 'real' : 'non-mapped'} devices`)
       }
     } else if (/^virtiofs\d+$/.test(key)) {
-      hwType()
+      checkGuestPrivileges(call, vmid, pool, ['VM.Config.Disk'])
       call.check(`/mapping/dir/${parseProperties(text, ['dirid']).head ?? ''}`, 'Mapping.Use')
+    } else if (key === 'rng0' && text.includes('/dev/hwrng')) {
+      call.check('/mapping/hwrng', 'Mapping.Use')
     }
   }
 }

@@ -159,21 +159,17 @@ async function stopLocked(
   const guest = requireVm(world, node, vmid)
   if (!guest.run) return
   if (!skiplock) checkLock(guest)
-  if (!shutdown) {
+  if (!shutdown) await task.sleep(STOP_SECONDS)
+  else if (!(await obeys(world, guest, task, shutdownSeconds(guest, timeout)))) {
+    if (!force) die('VM quit/powerdown failed - got timeout')
+    task.log('VM still running - terminating now with SIGTERM')
     await task.sleep(STOP_SECONDS)
-    endRun(world, node, vmid)
-    return
   }
 
-  if (await obeys(world, guest, task, shutdownSeconds(guest, timeout))) {
-    endRun(world, node, vmid)
-    return
-  }
-
-  if (!force) die('VM quit/powerdown failed - got timeout')
-  task.log('VM still running - terminating now with SIGTERM')
-  await task.sleep(STOP_SECONDS)
   endRun(world, node, vmid)
+  // a stop through the API applies pending changes (`vm_stop_cleanup`), unlike a shutdown from inside the guest
+  const stopped = findVm(world, node, vmid)
+  if (stopped && world.isQuorate(node)) applyPending(world, stopped)
 }
 
 /** Waits until the guest has shut down; false if it exceeds the time limit. A paused guest ignores the request. */
@@ -187,7 +183,7 @@ async function obeys(world: World, guest: GuestRecord, task: Task, seconds: numb
   return awaitStop(task, seconds, () => findVm(world, guest.node, guest.vmid)?.run === undefined)
 }
 
-/** Ends the process of a VM. Pending changes are applied now, not at the next start. */
+/** Ends the process of a VM. */
 export function endRun(world: World, node: string, vmid: number): void {
   const guest = findVm(world, node, vmid)
   if (guest?.run) world.store.of('guests').update(vmid, {run: undefined})

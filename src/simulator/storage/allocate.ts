@@ -3,12 +3,15 @@ import {volumeKey, type StorageRecord, type VolumeRecord} from '../kernel/state.
 import {isShared} from '../views/node-figures.js'
 import {checkActivation} from './activation.js'
 import {checkSpace, occupied} from './space.js'
-import {storageType} from './types.js'
+import {isLvm, storageType} from './types.js'
 import {parseVolumeName} from './volume-name.js'
 import {pathOf} from './volume-path.js'
 import {defaultFormat, ownName, storageConfig, storageOnNode, volumesOn} from './volumes.js'
 
 import type {World} from '../kernel/world.js'
+
+/** LVM rounds the size of a volume up to whole extents. */
+const EXTENT_BYTES = 4 * 1024 ** 2
 
 export interface Allocation {
   readonly storage: string
@@ -56,14 +59,15 @@ export function allocateVolume(world: World, request: Allocation): VolumeRecord 
   if (names.has(volname)) refuseTakenName(storage, volname, name)
 
   const data = Math.min(request.sizeBytes, request.dataBytes ?? 0)
-  const used = occupied(storage, format, request.sizeBytes, data, base !== undefined)
+  const size = isLvm(storage) ? Math.ceil(request.sizeBytes / EXTENT_BYTES) * EXTENT_BYTES : request.sizeBytes
+  const used = occupied(storage, format, size, data, base !== undefined)
   const volume: VolumeRecord = {
     volid: `${storage.storage}:${linkedName(storage, volname, base)}`,
     storage: storage.storage,
     ...node,
     content: request.content,
     format,
-    size: request.sizeBytes,
+    size,
     used,
     ctime: world.clock.now(),
     vmid,

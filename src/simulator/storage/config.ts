@@ -41,10 +41,18 @@ export function ordered(world: World): readonly StorageRecord[] {
   return [...world.store.of('storages').values()].sort((a, b) => a.order - b.order)
 }
 
-/** A storage in the reply to `GET /storage/{storage}`. */
-export function storageAnswer(storage: StorageRecord, digest: string): PropertyRecord {
-  return {storage: storage.storage, type: storage.type, ...storage.config, digest}
+/**
+ * A storage in the reply to `GET /storage/{storage}`. Proxmox VE returns `content` in random order, so each reply rotates it by one
+ * more position.
+ */
+export function storageAnswer(world: World, storage: StorageRecord, digest: string): PropertyRecord {
+  const kinds = String(storage.config['content']).split(',')
+  const start = world.derived(storage, newCounter).replies++ % kinds.length
+  const content = [...kinds.slice(start), ...kinds.slice(0, start)].join(',')
+  return {storage: storage.storage, type: storage.type, ...storage.config, content, digest}
 }
+
+const newCounter = (): {replies: number} => ({replies: 0})
 
 /**
  * Creates the record of a new storage.
@@ -57,6 +65,7 @@ export function newStorage(world: World, storage: string, type: string, params: 
   for (const option of required) if (params[option] === undefined) die(`missing value for required option '${option}'`)
   config['content'] ??= defaultContent.join(',')
   if (shared) config['shared'] = 1
+  if (config['disable'] === 0) delete config['disable']
   const order = Math.max(-1, ...[...world.store.of('storages').values()].map((known) => known.order)) + 1
   const missing = missingOn(world, type, config)
   return {
@@ -94,12 +103,10 @@ export function updatedConfig(
     delete next[option]
   }
 
-  // every type has default content
-  return {
-    ...(next['content'] === undefined && {content: storageType(type).defaultContent.join(',')}),
-    ...next,
-    ...changes,
-  }
+  Object.assign(next, changes)
+  next['content'] ??= storageType(type).defaultContent.join(',')
+  if (next['disable'] === 0) delete next['disable']
+  return next
 }
 
 /**
@@ -179,6 +186,7 @@ function checked(type: string, option: string, value: string): string {
   if (option === 'format' && !formats.includes(value)) die(`storage does not support format '${value}'`)
   if (option === 'path' && noun === 'directory' && !/^[-/\w.@]+$/.test(value))
     die(`illegal path for directory storage: ${value}`)
+  if (option === 'path') return value.replace(/(?<=.)\/+$/, '')
   if (option === 'nodes')
     return value
       .split(/[\s,;]+/)

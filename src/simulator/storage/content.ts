@@ -1,7 +1,7 @@
 import {addressOf, mayAccessVolume} from './access.js'
 import {linkedBase} from './volume-path.js'
 import {guestSize, volumesOn} from './volumes.js'
-import {storageType} from './types.js'
+import {isLvm, storageType} from './types.js'
 import {parseVolumeName} from './volume-name.js'
 
 import type {Call} from '../kernel/call.js'
@@ -43,7 +43,7 @@ export function listContent(
 
 function listEntry(storage: StorageRecord, volume: VolumeRecord, content: string): Entry {
   const {volid, format, size, ctime, vmid, notes} = volume
-  const base: Entry = {volid, content, format, size, ctime}
+  const base: Entry = {volid, content, format, size, ctime: isLvm(storage) ? String(ctime) : ctime}
   if (content === 'images' || content === 'rootdir') {
     return {...base, ...(vmid !== undefined && {vmid}), ...imageFacts(storage, volume)}
   }

@@ -246,3 +246,8 @@ export function storageType(type: string): StorageType {
 export function supports(type: string, format: string, feature: Feature, state: VolumeState = 'current'): boolean {
   return storageType(type).features[feature]?.[state]?.includes(format) ?? false
 }
+
+/** True for LVM and LVM-thin. */
+export function isLvm({type}: {readonly type: string}): boolean {
+  return type === 'lvm' || type === 'lvmthin'
+}

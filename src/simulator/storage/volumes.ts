@@ -94,6 +94,8 @@ export function freeVolume(world: World, key: string): boolean {
 
 /** The linked clones of a base volume. */
 export function linkedClonesOf(world: World, base: VolumeRecord): readonly VolumeRecord[] {
+  // a thin snapshot does not depend on its origin
+  if (world.store.of('storages').get(base.storage)?.type === 'lvmthin') return []
   return [...world.store.of('volumes').values()].filter(
     (volume) =>
       volume.parent === base.volid &&

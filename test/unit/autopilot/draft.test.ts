@@ -103,7 +103,13 @@ describe('a first autopilot file', () => {
 })
 
 function load(text: string) {
-  const environment = {env: {}, cwd: '/', home: '/root', configDir: '/none'} as unknown as AppEnvironment
+  const environment = {
+    env: {},
+    cwd: '/',
+    home: '/root',
+    configDir: '/none',
+    dataDir: '/none',
+  } as unknown as AppEnvironment
   const file = new URL(import.meta.url).pathname
   return loadAutopilot(environment, {
     ...{file, text, timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}},

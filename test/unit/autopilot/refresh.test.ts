@@ -45,7 +45,7 @@ describe('an autopilot file that is brought up to date', () => {
   const load = (text: string) => {
     const file = path.join(folder, 'homelab-autopilot.yaml')
     fs.writeFileSync(file, text, {mode: 0o600})
-    const environment = {env: {}, cwd: folder, home: folder, configDir: folder, unique: () => ''}
+    const environment = {env: {}, cwd: folder, home: folder, configDir: folder, dataDir: folder, unique: () => ''}
     return loadAutopilot(environment as unknown as AppEnvironment, {
       ...{file, text, timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}},
     })

@@ -37,6 +37,12 @@ describe('redact', () => {
 
     for (const name of ['name', 'vmid', 'description', 'tokenid']) expect(isSecretParameter(name), name).to.equal(false)
   })
+
+  it('recognizes a secret inside a URL or a list of options', () => {
+    const values = ['http://ann:pw@proxy.lan', 'https://a.lan/x?token=t', 'type=yubico,key=k', 'vers=3,password=p']
+    for (const value of values) expect(isSecretParameter('other', value), value).to.equal(true)
+    expect(isSecretParameter('url', 'https://example.org/debian.iso')).to.equal(false)
+  })
 })
 
 describe('Secret', () => {

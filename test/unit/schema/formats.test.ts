@@ -144,10 +144,9 @@ const CASES: Readonly<
     wrong: {'a:b': "entry 'a:b' contains invalid ID - storage ID 'a' cannot be shorter than 2 characters\n\n"},
   },
   IPorCIDR: {
-    right: ['10.0.0.1', '10.0.0.0/24', 'fd00::/8'],
+    right: ['10.0.0.1', '10.0.0.0/24', '10.0.0.1/8', 'fd00::/8'],
     wrong: {
       '10.0.0.0/99': 'Prefix length 99 is longer than IP address (32)',
-      '10.0.0.1/8': `Invalid prefix ${'00001010000000000000000000000001'}/8`,
       x: 'value does not look like a valid IP address or CIDR network',
     },
   },

@@ -63,11 +63,11 @@ describe('the network of a simulated node', () => {
     expect(await names()).to.deep.equal(['eth0', 'vmbr0', 'vmbr1'])
   })
 
-  it('loses an address that an update does not repeat', async () => {
+  it('keeps the address, but not the method static, if an update does not repeat the address', async () => {
     await api.call('POST', NETWORK, {iface: 'vmbr1', type: 'bridge', cidr: '10.7.0.1/24'})
     await api.call('PUT', `${NETWORK}/vmbr1`, {type: 'bridge', comments: 'x'})
     expect(await api.call('GET', `${NETWORK}/vmbr1`)).to.deep.include({method: 'manual', comments: 'x\n'})
-    expect(await api.call('GET', `${NETWORK}/vmbr1`)).not.to.have.property('cidr')
+    expect(await api.call('GET', `${NETWORK}/vmbr1`)).to.have.property('cidr', '10.7.0.1/24')
   })
 
   it('writes differences as diff does', () => {

@@ -8,6 +8,7 @@ import {GrantRepository} from '../../../repositories/access/grants.js'
 import {CommandAccess} from '../../../services/access/command-access.js'
 import {EntryService, type EntrySettings} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {Readers} from '../../../services/resource/read.js'
 import {Service} from '../../../services/service.js'
 
 const USER_ID = 'homelab-autopilot@pve'
@@ -32,7 +33,14 @@ export class DeployedAccess extends Service {
   async privileges(commands: readonly KnownCommand[]): Promise<Result<readonly string[], Failure>> {
     const lines = SAME.split(/,\s/).flatMap((line) => parseCommandLine(line.trim().split(' '), commands) ?? [])
     const needed = await this.pve.service(CommandAccess).needed(lines)
-    return needed.map((all) => [...new Set([...all.flatMap(({privileges}) => privileges), ...MORE])].toSorted())
+    if (needed.isErr()) return err(needed.error)
+    const ofCommands = needed.value.flatMap(({privileges}) => privileges)
+    // The export of the cluster reads every kind of resource, and the audit privileges differ between releases.
+    const audits = await this.pve
+      .service(Readers)
+      .open()
+      .andThen((reader) => reader.object('/access/roles/PVEAuditor'))
+    return audits.map((role) => [...new Set([...ofCommands, ...Object.keys(role), ...MORE])].toSorted())
   }
 
   /** Creates the user and its role, or changes the role to these privileges. */

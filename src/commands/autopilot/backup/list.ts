@@ -24,7 +24,9 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const {argv} = await this.parse(AutopilotBackupList)
     const {services: all} = await this.autopilotFile()
     const services =
-      argv.length === 0 ? all.filter(({backup, isGone}) => backup || isGone) : await this.named(all, argv as string[])
+      argv.length === 0
+        ? all.filter(({backup, isGone}) => backup || isGone)
+        : await this.storedServices(argv as string[])
     const autopilot = await this.open()
     const {settings} = autopilot
     const primaries = services.map((service) => primaryTarget(settings, service))

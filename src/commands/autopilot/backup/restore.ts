@@ -67,7 +67,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupRestore)
-    const [service] = await this.services([args.service])
+    const [service] = await this.storedServices([args.service])
     const context = {command: this, autopilot: await this.open(), service: service!, flags}
     if (flags.undo) return undoRestore(context)
     this.checkFlags(context, flags['in-place'])

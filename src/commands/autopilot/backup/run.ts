@@ -4,6 +4,8 @@ import {dryRunFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
 import {BackupRuns} from '../../../autopilot/jobs/backup.js'
+import {storeExport} from '../../../autopilot/jobs/export.js'
+import {isAway} from '../../../autopilot/settings/run.js'
 import {ScanBatch} from '../../../autopilot/jobs/scan.js'
 import {primaryTarget} from '../../../autopilot/settings/target.js'
 import type {DestinationForecast} from '../../../autopilot/jobs/forecast.js'
@@ -17,6 +19,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   static override description = [
     'Backs up each service, verifies the new backup and compares it with the previous one. If many files were lost or a disk is missing, the autopilot opens a finding and holds the backup from before. If a disk, path or database is missing from the new backup, the command fails although the backup is kept.',
     'New backups are then copied to the other destinations, and old backups are deleted according to the retention policy. Failures and findings are reported to your notification channels.',
+    'Without service names, the command also stores an export of the cluster configuration. To store only the export, pass the name `_cluster`.',
     'To continue an interrupted backup run, use `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
@@ -42,13 +45,20 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
     limitHeapGrowth()
     const accept = flags['accept-changes']
-    const services = await this.services(argv as string[])
+    const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
     if (flags['dry-run']) {
       const targets = services.map((service) => primaryTarget(autopilot.settings, service))
       const batch = new ScanBatch(autopilot, targets)
       return this.preview(services, (service) => runs.preview(service, batch), backupPreviewText)
+    }
+
+    const {clusterExport} = autopilot.settings
+    if (clusterExport !== undefined && services.includes(clusterExport)) {
+      if (services.length > 1) this.fail('usage', `${clusterExport.name} cannot be combined with other services`)
+      const value = await this.unwrap(storeExport(autopilot, clusterExport))
+      return this.showAll([{target: value.service, ok: true, value}], 1, (result) => BACKUPS.done(result))
     }
 
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {
@@ -59,6 +69,14 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))
       onPhase('copying')
       const copied = await new CopyRuns(autopilot).follow(made, options)
+      if (clusterExport !== undefined && argv.length === 0 && !this.signal.aborted) {
+        onPhase('exporting the cluster')
+        const exported = await storeExport(autopilot, clusterExport)
+        // The backups have already reported an outage.
+        if (exported.isErr() && !isAway(exported.error))
+          this.note(`cannot export the cluster: ${exported.error.message}`)
+      }
+
       // Warns if the next backups will not fit into their folder.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
       return withProblems(copied)

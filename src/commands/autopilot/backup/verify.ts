@@ -34,7 +34,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
     const {argv, flags} = await this.parse(AutopilotBackupVerify)
     const {all, from} = flags
     const names = argv as string[]
-    const services = await this.services(names)
+    const services = await this.storedServices(names)
     const copies = from === undefined ? undefined : await this.copies(names, from, true)
     const autopilot = await this.open()
     const targets = copies ?? services.map((service) => primaryTarget(autopilot.settings, service))

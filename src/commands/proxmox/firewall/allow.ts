@@ -3,7 +3,6 @@ import {carryOut} from '../../../cli/change.js'
 import {UndoableCommand} from '../../../cli/entry/undoable-command.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {OpenPortService, type OpenPort} from '../../../services/device/open-port.js'
-import {ENABLE_CLUSTER_FIREWALL} from '../../../services/entry/undo.js'
 
 export default class FirewallAllow extends UndoableCommand {
   static override summary = 'Open a firewall port on a VM or container.'
@@ -64,6 +63,12 @@ export default class FirewallAllow extends UndoableCommand {
       })
     if (!affectsNodes || flags.yes === true || flags['dry-run'] === true) return make(plan)
     const remains = 'The rule is kept, and has no effect while the firewall of the cluster is off'
-    return this.keepOrUndo(ENABLE_CLUSTER_FIREWALL, plan, make, remains)
+    const targets = [{kind: 'firewall', id: 'cluster', keys: ['enable']}]
+    return this.keepOrUndo(
+      {title: 'switch on the firewall of the cluster', targets, isAtomic: true},
+      plan,
+      make,
+      remains,
+    )
   }
 }

@@ -58,7 +58,8 @@ export const accessAclRoutes: Routes = {
       for (const entry of entries) checkSubject(call, entry)
       for (const entry of entries) {
         if (removes) call.world.store.of('acl').delete(aclKey(entry))
-        else call.world.store.of('acl').put(aclKey(entry), entry)
+        // root@pam always has all privileges, so user.cfg does not store its entries
+        else if (entry.ugid !== 'root@pam') call.world.store.of('acl').put(aclKey(entry), entry)
       }
     })
     return null

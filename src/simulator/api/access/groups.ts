@@ -1,3 +1,4 @@
+import {removeAcl, savedText} from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
 import {die} from '../../kernel/pve-error.js'
 
@@ -17,7 +18,7 @@ export const accessGroupsRoutes: Routes = {
 
   'POST /access/groups'(call) {
     const groupid = call.required('groupid')
-    const comment = call.text('comment')
+    const comment = savedText(call.text('comment'))
     underLock('create group failed', () => {
       if (call.world.store.of('groups').has(groupid)) die(`group '${groupid}' already exists`)
       call.world.store.of('groups').put(groupid, {groupid, users: [], ...(comment ? {comment} : {})})
@@ -34,8 +35,7 @@ export const accessGroupsRoutes: Routes = {
     const comment = call.text('comment')
     underLock('update group failed', () => {
       const {groupid} = existingGroup(call)
-      if (comment !== undefined)
-        call.world.store.of('groups').update(groupid, {comment: comment === '' ? undefined : comment})
+      if (comment !== undefined) call.world.store.of('groups').update(groupid, {comment: savedText(comment)})
     })
     return null
   },
@@ -45,8 +45,7 @@ export const accessGroupsRoutes: Routes = {
       const {groupid} = existingGroup(call)
       const {store} = call.world
       store.of('groups').delete(groupid)
-      for (const [key, entry] of [...store.of('acl').entries()])
-        if (entry.type === 'group' && entry.ugid === groupid) store.of('acl').delete(key)
+      removeAcl(call.world, ({type, ugid}) => type === 'group' && ugid === groupid)
     })
     return null
   },

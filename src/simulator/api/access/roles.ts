@@ -1,4 +1,5 @@
 import {rolePrivileges} from '../../access/roles.js'
+import {removeAcl} from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
 import {die, paramError} from '../../kernel/pve-error.js'
 
@@ -50,6 +51,7 @@ export const accessRolesRoutes: Routes = {
     if (call.world.access.roles.has(roleid)) die(`auto-generated role '${roleid}' cannot be deleted`)
     underLock('delete role failed', () => {
       if (!call.world.store.of('roles').delete(roleid)) die(`role '${roleid}' does not exist`)
+      removeAcl(call.world, (entry) => entry.roleid === roleid)
     })
     return null
   },

@@ -1,7 +1,7 @@
 import {randomUUID} from 'node:crypto'
 
 import {sha256} from '../../access/secrets.js'
-import {existingUser} from '../../access/users.js'
+import {existingUser, removeAcl, savedText} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 
@@ -28,7 +28,7 @@ export const accessTokensRoutes: Routes = {
     const id = `${userid}!${tokenid}`
     if (world.store.of('tokens').has(id)) paramError({tokenid: 'Token already exists.'})
     const value = randomUUID()
-    const comment = given(call, 'comment')
+    const comment = savedText(call.text('comment'))
     const add = (): Json => {
       world.store.of('tokens').put(id, {
         userid,
@@ -60,14 +60,15 @@ export const accessTokensRoutes: Routes = {
 function update(call: Call, id: string): Json {
   const privsep = call.flag('privsep')
   const expire = call.number('expire')
-  const comment = given(call, 'comment')
+  const comment = savedText(call.text('comment'))
   const removed = call.list('delete')
   // 9.1 and later: a new secret for the same token
   const value = call.flag('regenerate') ? randomUUID() : undefined
   const record = call.world.store.of('tokens').update(id, {
     ...(privsep !== undefined && {privsep}),
     ...(expire !== undefined && {expire}),
-    ...(comment !== undefined && {comment}),
+    // An empty comment is ignored. One of spaces is saved, and is gone when user.cfg is read again.
+    ...((call.text('comment') ?? '') !== '' && {comment}),
     ...(removed.includes('comment') && {comment: undefined}),
     ...(removed.includes('expire') && {expire: 0}),
     ...(removed.includes('privsep') && {privsep: true}),
@@ -76,10 +77,9 @@ function update(call: Call, id: string): Json {
   return {...info(record), ...echo(call), ...(value !== undefined && {value, 'full-tokenid': id})}
 }
 
-function remove({world: {store}}: Call, id: string): null {
-  store.of('tokens').delete(id)
-  for (const [key, entry] of [...store.of('acl').entries()])
-    if (entry.type === 'token' && entry.ugid === id) store.of('acl').delete(key)
+function remove({world}: Call, id: string): null {
+  world.store.of('tokens').delete(id)
+  removeAcl(world, ({type, ugid}) => type === 'token' && ugid === id)
   return null
 }
 
@@ -94,12 +94,6 @@ function existingToken(call: Call): TokenRecord {
 
 function info({privsep, expire, comment}: TokenRecord): {[key: string]: Json} {
   return {privsep: privsep ? 1 : 0, expire, ...(comment !== undefined && {comment})}
-}
-
-/** Treats an empty comment like a missing one. */
-function given(call: Call, name: string): string | undefined {
-  const text = call.text(name)
-  return text === '' ? undefined : text
 }
 
 function echo(call: Call): {[key: string]: Json} {

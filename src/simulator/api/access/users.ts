@@ -1,3 +1,4 @@
+import {defined} from '../../../domain/defined.js'
 import {hashPassword} from '../../access/secrets.js'
 import {
   checkPasswordChange,
@@ -5,6 +6,7 @@ import {
   joinGroups,
   leaveGroups,
   removeUser,
+  savedText,
   splitUserid,
 } from '../../access/users.js'
 import {underLock} from '../../config/sections.js'
@@ -52,7 +54,7 @@ export const accessUsersRoutes: Routes = {
         userid,
         enable: call.flag('enable') ?? true,
         expire: call.number('expire') ?? 0,
-        ...texts(call, (text) => text !== ''),
+        ...defined(texts(call)),
         ...(password !== undefined && {password: hashPassword(password)}),
       })
       joinGroups(world, userid, groups)
@@ -88,7 +90,7 @@ export const accessUsersRoutes: Routes = {
       world.store.of('users').update(userid, {
         ...(enable !== undefined && {enable}),
         ...(expire !== undefined && {expire}),
-        ...emptyIsGone(texts(call, () => true)),
+        ...texts(call),
       })
     })
     return null
@@ -132,21 +134,10 @@ function userData(user: UserRecord): {[key: string]: Json} {
   }
 }
 
-/** The texts among the parameters that were given and pass the test. */
-function texts(call: Call, wanted: (text: string) => boolean): {[K in (typeof TEXTS)[number]]?: string} {
-  return Object.fromEntries(
-    TEXTS.flatMap((key) => {
-      const text = call.text(key)
-      return text !== undefined && wanted(text) ? [[key, text]] : []
-    }),
-  )
-}
-
-/** Removes empty values, which the configuration file does not keep. */
-function emptyIsGone<T extends object>(values: T): {[K in keyof T]: T[K] | undefined} {
-  return Object.fromEntries(
-    Object.entries(values).map(([key, value]) => [key, value === '' ? undefined : (value as string)]),
-  ) as {[K in keyof T]: T[K] | undefined}
+/** The texts in a request as they are saved; undefined removes one. */
+function texts(call: Call): {[K in (typeof TEXTS)[number]]?: string | undefined} {
+  const given = TEXTS.filter((key) => call.text(key) !== undefined)
+  return Object.fromEntries(given.map((key) => [key, savedText(call.text(key))]))
 }
 
 function groupsOf({store}: World, userid: string): string[] {

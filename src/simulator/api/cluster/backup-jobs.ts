@@ -1,7 +1,6 @@
 import {randomUUID} from 'node:crypto'
 
 import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
-import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {guestVolumes} from '../../backup/guest-volumes.js'
 import {
   checkOptionRights,
@@ -13,6 +12,7 @@ import {
 } from '../../backup/job-options.js'
 import {nextEvent} from '../../backup/schedule.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
+import {propertyObject} from '../../config/sections.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import {checkPoolExists} from '../../guest/access.js'
 
@@ -22,6 +22,7 @@ import type {GuestRecord, PropertyRecord} from '../../kernel/state.js'
 const PATH = '/cluster/backup'
 /** Options that are returned as objects. */
 const OBJECTS = ['fleecing', 'performance', 'prune-backups']
+const BOOLEANS = ['enabled', 'keep-all']
 
 export const backupJobsRoutes: Routes = {
   [`GET ${PATH}`](call) {
@@ -136,8 +137,7 @@ function withObjects(options: PropertyRecord): PropertyRecord {
   const result: {[option: string]: PropertyRecord[string]} = {...options}
   for (const option of OBJECTS) {
     const value = result[option]
-    if (typeof value === 'string')
-      result[option] = Object.fromEntries(parsePropertyString(value, {defaultKey: 'enabled'}))
+    if (typeof value === 'string') result[option] = propertyObject(value, {defaultKey: 'enabled', booleans: BOOLEANS})
   }
 
   return result

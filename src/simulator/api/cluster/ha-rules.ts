@@ -32,7 +32,7 @@ export const clusterHaRulesRoutes: Routes = {
     underLock('create ha rule failed', () => {
       const rules = call.world.store.of('haRules')
       if (rules.has(id)) die(`HA rule '${id}' already defined`)
-      const rule = normal(sectionValues(call.params, 'rule'))
+      const rule = normal(withoutEnabling(sectionValues(call.params, 'rule')))
       checkMembers(call, rule)
       assertFeasible(call.world, id, rule)
       rules.put(id, rule)
@@ -47,7 +47,7 @@ export const clusterHaRulesRoutes: Routes = {
       const rules = call.world.store.of('haRules')
       assertDigest(call.text('digest'), digestOf(rules.entries()))
       const before = rules.get(id) ?? die(`HA rule '${id}' does not exist`)
-      const values = sectionValues(call.params, 'rule', 'type', 'digest', 'delete')
+      const values = withoutEnabling(sectionValues(call.params, 'rule', 'type', 'digest', 'delete'))
       const required = before['type'] === 'node-affinity' ? ['resources', 'nodes'] : ['resources', 'affinity']
       const rule = normal(changed(before, values, call.list('delete'), {required}))
       checkMembers(call, normal(values))
@@ -72,6 +72,11 @@ function resourcesOf(rule: PropertyRecord): readonly string[] {
   return String(rule['resources'] ?? '')
     .split(/[\s,;]+/)
     .filter((sid) => sid !== '')
+}
+
+/** PVE::API2::HA::Rules drops `disable=0`, so only `delete=disable` enables a rule. */
+function withoutEnabling({disable, ...values}: PropertyRecord): PropertyRecord {
+  return disable === 1 ? {...values, disable} : values
 }
 
 function normal(rule: PropertyRecord): PropertyRecord {

@@ -1,13 +1,22 @@
+import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {guestLimits, guestUsage} from '../../views/guest-figures.js'
 import {Figures} from '../../views/node-figures.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
+import type {PropertyRecord} from '../../kernel/state.js'
 
 const REQUIRED = ['type', 'server', 'port']
 /** Stored separately from the configuration, and never returned. */
 const SECRET = 'token'
+/** The options of each type besides the required ones (`PVE::Status`). */
+const OPTIONS = dictionary<RegExp>({
+  graphite: /^(?:disable|mtu|path|proto|timeout)$/,
+  influxdb:
+    /^(?:api-path-prefix|bucket|disable|influxdbproto|max-body-size|mtu|organization|timeout|verify-certificate)$/,
+  opentelemetry: /^(?:disable|otel-.+)$/,
+})
 
 export const clusterMetricsRoutes: Routes = {
   'GET /cluster/metrics/server'({world}) {
@@ -31,7 +40,7 @@ export const clusterMetricsRoutes: Routes = {
     const id = call.required('id')
     const servers = call.world.store.of('metricServers')
     if (servers.has(id)) die(`Metric server '${id}' already exists`)
-    servers.put(id, sectionValues(call.params, 'id', SECRET))
+    servers.put(id, checked(sectionValues(call.params, 'id', SECRET)))
     return null
   },
 
@@ -41,7 +50,7 @@ export const clusterMetricsRoutes: Routes = {
     assertDigest(call.text('digest'), digestOf(servers.values()))
     const server = servers.get(id) ?? die(`no such server '${id}'`)
     const values = sectionValues(call.params, 'id', 'digest', 'delete', SECRET)
-    servers.put(id, changed(server, values, call.list('delete'), {required: REQUIRED}))
+    servers.put(id, checked(changed(server, values, call.list('delete'), {required: REQUIRED})))
     return null
   },
 
@@ -51,6 +60,13 @@ export const clusterMetricsRoutes: Routes = {
   },
 
   'GET /cluster/metrics/export': exportMetrics,
+}
+
+function checked(server: PropertyRecord): PropertyRecord {
+  const options = OPTIONS[String(server['type'])]
+  for (const key of Object.keys(server))
+    if (!REQUIRED.includes(key) && !options?.test(key)) die(`unexpected property '${key}'`)
+  return server
 }
 
 /** The latest values of nodes, guests and storages, as gauges and counters with their time. */

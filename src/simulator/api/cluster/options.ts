@@ -1,4 +1,5 @@
 import {parsePropertyString} from '../../../domain/text/property-string.js'
+import {commentLines, propertyObject} from '../../config/sections.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
@@ -9,12 +10,12 @@ import type {PropertySchema} from '../../../schema/schema.js'
 const IN_PARTS: readonly string[] = [
   'crs',
   'ha',
-  'location',
   'migration',
   'next-id',
   'notify',
   'replication',
   'tag-style',
+  'u2f',
   'user-tag-access',
   'webauthn',
 ]
@@ -38,6 +39,7 @@ export const clusterOptionsRoutes: Routes = {
     const options: {[key: string]: Json} = {}
     for (const [key, value] of Object.entries({...datacenterOptions(call), ...(values as PropertyRecord)}))
       if (value !== undefined && !removed.has(key)) options[key] = value
+    modernize(options)
     call.world.store.of('datacenter').put('options', options)
     return null
   },
@@ -49,14 +51,10 @@ export function datacenterOptions({world}: Pick<Call, 'world'>): PropertyRecord 
 }
 
 function readOptions(call: Call, stored: PropertyRecord): {[key: string]: Json} {
-  const description = stored['description']
   const options: {[key: string]: Json} = {
     ...(stored as {[key: string]: Json}),
     mac_prefix: stored['mac_prefix'] ?? DEFAULT_MAC_PREFIX,
-    description:
-      typeof description === 'string' && description !== '' && !description.endsWith('\n')
-        ? `${description}\n`
-        : (description ?? ''),
+    description: commentLines(String(stored['description'] ?? '')),
   }
   const formats = call.world.schema.find('PUT', '/cluster/options')?.parameters.properties ?? {}
   for (const key of IN_PARTS) {
@@ -71,16 +69,20 @@ function readOptions(call: Call, stored: PropertyRecord): {[key: string]: Json} 
   return options
 }
 
-/** Splits a property string like Proxmox VE: booleans become numbers, other values stay text. */
 function parts(text: string, schema: PropertySchema | undefined): {[key: string]: Json} {
-  const properties = typeof schema?.format === 'object' ? schema.format : {}
-  const defaultKey = Object.entries(properties).find(([, property]) => property.default_key === 1)?.[0]
-  return Object.fromEntries(
-    [...parsePropertyString(text, defaultKey === undefined ? {} : {defaultKey})].map(([key, value]) => [
-      key,
-      properties[key]?.type === 'boolean' ? Number(/^(?:1|on|yes|true)$/i.test(value)) : value,
-    ]),
-  )
+  const properties = Object.entries(typeof schema?.format === 'object' ? schema.format : {})
+  return propertyObject(text, {
+    defaultKey: properties.find(([, property]) => property.default_key === 1)?.[0],
+    booleans: properties.filter(([, {type}]) => type === 'boolean').map(([key]) => key),
+  })
+}
+
+/** Replaces deprecated settings, like `write_datacenter_config`. */
+function modernize(options: {[key: string]: Json}): void {
+  if (options['console'] === 'applet') options['console'] = 'html5'
+  if (options['migration_unsecure'] === undefined || options['migration'] !== undefined) return
+  options['migration'] = `type=${options['migration_unsecure'] === 1 ? 'insecure' : 'secure'}`
+  delete options['migration_unsecure']
 }
 
 function tagList(value: Json | undefined): string[] {

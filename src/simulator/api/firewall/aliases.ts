@@ -1,3 +1,4 @@
+import {storedAddress} from '../../../domain/entry/cidr.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {assertDigest} from '../../config/sections.js'
 import {firewallOf, type FirewallScope, listDigest, saveFirewall, withDigest} from '../../firewall/config.js'
@@ -15,7 +16,7 @@ function aliasesOf(call: Call, scope: FirewallScope): readonly PropertyRecord[] 
 }
 
 function aliasFrom(call: Call, name: string): PropertyRecord {
-  const cidr = call.required('cidr')
+  const cidr = storedAddress(call.required('cidr'))
   const comment = call.text('comment')
   return {
     name,

@@ -13,7 +13,10 @@ const PREFIX = 'group/'
 function groups({store}: World): readonly PropertyRecord[] {
   return [...store.of('firewall').entries()]
     .filter(([key]) => key.startsWith(PREFIX))
-    .map(([key, {comment}]) => ({group: key.slice(PREFIX.length), ...(comment !== undefined && {comment})}))
+    .map(([key, {comment}]) => ({
+      group: key.slice(PREFIX.length),
+      ...(comment !== undefined && comment !== '' && {comment}),
+    }))
     .sort((a, b) => (a.group < b.group ? -1 : 1))
 }
 
@@ -27,9 +30,11 @@ export const firewallGroupRoutes: Routes = {
       const group = call.required('group')
       const rename = call.text('rename')
       const comment = call.text('comment')
-      const key = PREFIX + group
+      // Names become lower case when the file is read. Of two groups with the same name, the older one remains.
+      const key = PREFIX + group.toLowerCase()
       if (rename === undefined) {
-        if (records.has(key)) paramError({group: `Security group '${group}' already exists`})
+        if (records.has(PREFIX + group)) paramError({group: `Security group '${group}' already exists`})
+        if (records.has(key)) return null
         saveFirewall(call.world, {key}, {rules: [], ...(comment !== undefined && comment !== '' && {comment})})
         return null
       }

@@ -1,3 +1,4 @@
+import {storedAddress, withoutHostBits} from '../../../domain/entry/cidr.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {assertDigest} from '../../config/sections.js'
 import {
@@ -15,9 +16,6 @@ import type {Call, Handler} from '../../kernel/call.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
 type List = readonly PropertyRecord[]
-
-/** Normalizes an address: a single one is stored without its prefix length. */
-const normal = (cidr: string): string => cidr.replace(cidr.includes(':') ? /\/128$/ : /\/32$/, '')
 
 const comment = (call: Call): {comment?: string} => {
   const text = call.text('comment')
@@ -64,18 +62,22 @@ function setRoutes(path: string, scopeOf: (call: Call) => FirewallScope): Record
     [`POST ${path}/ipset`]: (call) =>
       edit(call, (list) => {
         const name = call.required('name')
+        // Names become lower case when the file is read. Of two sets with the same name, the older one remains.
+        const stored = name.toLowerCase()
         const rename = call.text('rename')
         const taken = list.some((set) => set['name'] === name)
         if (rename === undefined) {
           if (taken) paramError({name: `IPSet '${name}' already exists`})
-          return [...list, {name, ...comment(call)}]
+          return list.some((set) => set['name'] === stored) ? list : [...list, {name: stored, ...comment(call)}]
         }
 
         assertDigest(call.text('digest'), listDigest(heads(list)))
         const old = list.find((set) => set['name'] === rename)
         if (!old) return paramError({name: `IPSet '${rename}' does not exist`})
         if (taken && name !== rename) paramError({name: `IPSet '${name}' already exists`})
-        return list.map((set) => (set === old ? {...old, name, ...comment(call)} : set))
+        const renamed: Record<string, Json | undefined> = {...old, name: stored, ...comment(call)}
+        if (call.text('comment') === '') delete renamed['comment']
+        return list.map((set) => (set === old ? (renamed as PropertyRecord) : set))
       }),
 
     [`DELETE ${path}/ipset/{name}`]: (call) =>
@@ -108,10 +110,12 @@ function memberRoutes(path: string, scopeOf: (call: Call) => FirewallScope): Rec
         const given = call.required('cidr')
         const isAlias = /^(?:(?:dc|guest)\/)?[A-Za-z][\w-]+$/.test(given)
         if (isAlias && !findAlias(call.world, scopeOf(call), given)) die(`no such alias '${given}'`)
-        const cidr = isAlias ? given : normal(given)
+        const cidr = isAlias ? given : storedAddress(withoutHostBits(given))
         if (list.some((entry) => entry['cidr'] === cidr)) paramError({cidr: `address '${cidr}' already exists`})
         if (/\/0+$/.test(cidr)) paramError({cidr: 'a zero prefix is not allowed in ipset entries'})
-        return [{cidr, ...(call.flag('nomatch') && {nomatch: 1}), ...comment(call)}, ...list]
+        const added: PropertyRecord = {cidr, ...(call.flag('nomatch') && {nomatch: 1}), ...comment(call)}
+        // The file is written with sorted members (`format_ipsets` in pve-firewall).
+        return [added, ...list].sort((a, b) => (String(a['cidr']) < String(b['cidr']) ? -1 : 1))
       }),
 
     [`GET ${path}/ipset/{name}/{cidr}`]: (call) =>

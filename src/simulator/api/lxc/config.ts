@@ -2,7 +2,7 @@ import {withConfigLock} from '../../guest/config-lock.js'
 import {configDigest, loadGuest} from '../../guest/guests.js'
 import {nextConfig, pendingList} from '../../guest/pending.js'
 import {snapshotOf} from '../../guest/snapshots.js'
-import {shownOption} from '../../lxc/options.js'
+import {shownOptions} from '../../lxc/options.js'
 import {updateContainer} from '../../lxc/update.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -21,7 +21,7 @@ export const lxcConfigRoutes: Routes = {
   },
 
   [`GET ${PATH}/pending`]: ({world, node, vmid}) =>
-    pendingList(world, loadGuest(world, 'lxc', node, vmid), shownOption),
+    pendingList(world, loadGuest(world, 'lxc', node, vmid), shownOptions),
 }
 
 /** The configuration after the next start; with `current` the present one, with `snapshot` that of a snapshot. */
@@ -35,6 +35,5 @@ function readConfig(call: Call): Json {
         ? guest.config
         : nextConfig(guest)
       : snapshotOf(guest, snapshot).config
-  const shown = Object.entries(config).map(([key, value]) => [key, shownOption(key, value)])
-  return {...Object.fromEntries(shown), digest: configDigest(world, guest)}
+  return {...shownOptions(config), digest: configDigest(world, guest)}
 }

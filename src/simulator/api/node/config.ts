@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 
-import {assertDigest, changed, digestOf, sectionValues} from '../../config/sections.js'
+import {assertDigest, commentLines, digestOf, sectionValues} from '../../config/sections.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -33,7 +33,9 @@ export const nodeConfigRoutes: Routes = {
     if (!world.isQuorate(node))
       die(`unable to open file '/etc/pve/nodes/${node}/config.tmp.${WORKER_PID}' - Permission denied`)
     const next = {...config, ...given}
-    for (const key of call.list('delete')) if (given[key] === undefined) delete next[key]
+    for (const key of call.list('delete')) delete next[key]
+    next['description'] = commentLines(String(next['description'] ?? ''))
+    if (next['description'] === '') delete next['description']
     world.store.of('nodeConfig').put(node, next)
     return null
   },
@@ -41,15 +43,12 @@ export const nodeConfigRoutes: Routes = {
   [`GET ${PATH}/dns`]: (call) => call.world.store.of('nodeConfig').get(`${call.node}/dns`) ?? DEFAULT_DNS,
 
   [`PUT ${PATH}/dns`](call) {
-    const {world, node} = call
-    const old = world.store.of('nodeConfig').get(`${node}/dns`) ?? DEFAULT_DNS
-    const values = Object.fromEntries(
-      ['search', 'dns1', 'dns2', 'dns3'].flatMap((key) => {
-        const text = call.text(key)
-        return text === undefined ? [] : [[key, text]]
-      }),
-    )
-    world.store.of('nodeConfig').put(`${node}/dns`, changed(old, values, []))
+    // resolv.conf is written from the request alone, without gaps or duplicates (`update_etc_resolv_conf`)
+    const servers = new Set(['dns1', 'dns2', 'dns3'].flatMap((key) => call.text(key) ?? []))
+    for (const unset of ['', '0.0.0.0']) servers.delete(unset)
+    const values: {[key: string]: Json} = Object.fromEntries([...servers].map((ip, index) => [`dns${index + 1}`, ip]))
+    if (call.text('search')) values['search'] = call.required('search')
+    call.world.store.of('nodeConfig').put(`${call.node}/dns`, values)
     return null
   },
 
@@ -97,10 +96,7 @@ function storedConfig({world, node}: Call): PropertyRecord {
 function shownConfig(call: Call): PropertyRecord {
   const config = storedConfig(call)
   if (Object.keys(config).length === 0) return {}
-  const {description} = config
-  const lines =
-    typeof description === 'string' && description !== '' ? {description: `${description.replace(/\n?$/, '')}\n`} : {}
-  return {...config, ...lines, digest: digestOf([config])}
+  return {...config, digest: digestOf([config])}
 }
 
 function hostsFile({world, node}: Call): string {

@@ -9,6 +9,8 @@ const BASE = '/nodes/{node}/disks'
 /** The only disk of a simulated node. */
 const DISK = '/dev/sda'
 const EFI_BYTES = 1024 ** 3
+/** The share of its metadata that an empty thin pool uses. */
+const EMPTY_METADATA_SHARE = 0.107
 const METADATA_BYTES = 4 * 1024 ** 2
 
 /** The disk of a node and what it contains. There is no second disk, so requests that need an empty one fail. */
@@ -81,7 +83,10 @@ export const nodeDisksRoutes: Routes = {
         lv_size: total,
         used,
         metadata_size: METADATA_BYTES,
-        metadata_used: Math.ceil((METADATA_BYTES * used) / Math.max(1, total)),
+        metadata_used: Math.ceil(METADATA_BYTES * Math.max(EMPTY_METADATA_SHARE, used / Math.max(1, total))),
+        lv_state: 'a',
+        lv_type: 't',
+        ctime: String(Math.floor(call.world.node(call.node).bootedAt / 1000)),
       }
     })
   },

@@ -9,6 +9,7 @@ import {
   revertInterfaces,
   stageInterfaces,
 } from '../../network/interfaces.js'
+import {portsOf} from '../../network/interface-checks.js'
 import {interfacesFile} from '../../network/interfaces-file.js'
 import {unifiedDiff} from '../../network/unified-diff.js'
 import {runningVnets} from '../../network/sdn-state.js'
@@ -48,8 +49,9 @@ export const nodeNetworkRoutes: Routes = {
 
   [`PUT ${PATH}`]: (call) =>
     call.startTask('srvreload', 'networking', async (task) => {
-      await task.sleep(1)
+      // The worker renames interfaces.new before it runs ifreload, so nothing is staged after a failure (PVE/API2/Network.pm).
       applyInterfaces(call.world, call.node)
+      await task.sleep(1)
     }),
 
   [`GET ${PATH}/{iface}`]: (call) => existing(call, interfacesOf(call.world, call.node)),
@@ -100,6 +102,7 @@ function wantedInterface(call: Call, others: Interfaces, iface: string): Interfa
     value[key] = ['autostart', 'bridge_vlan_aware'].includes(key) ? Number(call.flag(key)) : (given as Json)
   }
 
+  checkPorts(others, iface, value)
   splitCidr(value, '')
   splitCidr(value, '6')
   if (typeof value['address6'] === 'string') checkHostAddress(value['address6'])
@@ -112,6 +115,17 @@ function wantedInterface(call: Call, others: Interfaces, iface: string): Interfa
     families: families.length === 0 ? ['inet'] : families,
     method: value['address'] === undefined ? 'manual' : 'static',
     method6: value['address6'] === undefined ? 'manual' : 'static',
+  }
+}
+
+/** A port belongs to one bridge or bond (`$check_duplicate_ports`). */
+function checkPorts(all: Interfaces, iface: string, value: Interface): void {
+  for (const key of ['bridge_ports', 'slaves'] as const) {
+    for (const [name, other] of all) {
+      const used = name === iface ? [] : [...portsOf(other, 'bridge_ports'), ...portsOf(other, 'slaves')]
+      const port = portsOf(value, key).find((wanted) => used.includes(wanted))
+      if (port !== undefined) paramError({[key]: `${port} is already used on interface '${name}'.`})
+    }
   }
 }
 
@@ -142,10 +156,11 @@ function checkHostAddress(address: string): void {
 
 function isWanted(call: Call, iface: string, {type}: Interface): boolean {
   const wanted = call.text('type')
-  if (wanted === undefined) return true
+  // since release 8, access to bridges is also checked without a filter
+  if (wanted === undefined && call.world.release === '7.4') return true
   const isBridge = BRIDGES.has(String(type))
   if (isBridge && !call.hasAny(`/sdn/zones/localnetwork/${iface}`, 'SDN.Audit', 'SDN.Use')) return false
-  return wanted === type || (isBridge && /^any(?:_local)?_bridge$/.test(wanted))
+  return wanted === undefined || wanted === type || (isBridge && /^any(?:_local)?_bridge$/.test(wanted))
 }
 
 /** A list of bridges for guests also contains virtual networks. */

@@ -4,7 +4,7 @@ import {paramError, die, type Json} from '../../kernel/pve-error.js'
 import {cloneQemu} from '../../qemu/clone.js'
 import {createQemu} from '../../qemu/create.js'
 import {destroyQemu} from '../../qemu/destroy.js'
-import {hidePassword, pendingEntries, shownConfig} from '../../qemu/config/pending.js'
+import {pendingEntries, shownConfig, shownOptions} from '../../qemu/config/pending.js'
 import {resizeQemu} from '../../qemu/disk/resize.js'
 import {listEntry} from '../../qemu/status.js'
 import {moveDisk} from '../../qemu/disk/move.js'
@@ -69,5 +69,5 @@ function readConfig(call: Call): Json {
   if (name === undefined) return shownConfig(call.world, guest, call.flag('current') ?? false)
   if (call.flag('current')) paramError({snapshot: "cannot use 'snapshot' parameter with 'current'"})
   const snapshot = guest.snapshots?.[name] ?? die(`snapshot '${name}' does not exist`)
-  return {...hidePassword(snapshot.config), snaptime: snapshot.snaptime, digest: configDigest(call.world, guest)}
+  return {...shownOptions(snapshot.config), snaptime: snapshot.snaptime, digest: configDigest(call.world, guest)}
 }

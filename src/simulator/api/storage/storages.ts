@@ -1,3 +1,4 @@
+import {removeAcl} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {checkActivation} from '../../storage/activation.js'
@@ -15,11 +16,11 @@ export const storageRoutes: Routes = {
     return ordered(call.world)
       .filter((storage) => type === undefined || storage.type === type)
       .filter(({storage}) => call.hasAny(`/storage/${storage}`, 'Datastore.Audit', 'Datastore.AllocateSpace'))
-      .map((storage) => storageAnswer(storage, digest))
+      .map((storage) => storageAnswer(call.world, storage, digest))
   },
 
   'GET /storage/{storage}': (call) =>
-    storageAnswer(storageConfig(call.world, call.required('storage')), storageDigest(call.world)),
+    storageAnswer(call.world, storageConfig(call.world, call.required('storage')), storageDigest(call.world)),
 
   'POST /storage'(call) {
     const {world} = call
@@ -53,7 +54,7 @@ export const storageRoutes: Routes = {
     return withClusterLock(call, LOCK, update, 'update storage failed')
   },
 
-  /** Removes the storage from the configuration only; its volumes are kept. */
+  /** Removes the storage from the configuration, its pools and the ACL; its volumes are kept. */
   'DELETE /storage/{storage}'(call) {
     const {world} = call
     const id = call.required('storage')
@@ -62,6 +63,12 @@ export const storageRoutes: Routes = {
       const user = ordered(world).find(({config}) => String(config['base'] ?? '').startsWith(`${id}:`))
       if (user) die(`base storage '${id}' still in use by '${user.storage}'`)
       world.store.of('storages').delete(id)
+      removeAcl(world, ({path}) => path === `/storage/${id}`)
+      for (const {poolid, storages} of [...world.store.of('pools').values()]) {
+        if (storages.includes(id))
+          world.store.of('pools').update(poolid, {storages: storages.filter((other) => other !== id)})
+      }
+
       return null
     }
 

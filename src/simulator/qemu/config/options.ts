@@ -81,8 +81,8 @@ export function optionParams(
 const PRIVILEGES: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
     'VM.Config.CPU': 'cores cpu cpulimit cpuunits numa smp sockets vcpus',
-    'VM.Config.Memory': 'memory balloon shares',
-    'VM.Config.HWType': 'acpi hotplug kvm machine scsihw smbios1 tablet vga watchdog audio0',
+    'VM.Config.Memory': 'memory balloon shares allow-ksm',
+    'VM.Config.HWType': 'acpi hotplug kvm machine scsihw smbios1 tablet vga watchdog audio0 rng0',
     'VM.Config.Options':
       'agent autostart bios description keyboard localtime migrate_downtime migrate_speed name onboot ostype protection reboot startdate startup tdf template',
     'VM.PowerMgmt': 'freeze',

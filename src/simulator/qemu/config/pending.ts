@@ -100,7 +100,13 @@ export function shownConfig(world: World, guest: GuestRecord, current: boolean):
     }
   }
 
-  return {...hidePassword(config), digest: configDigest(world, guest)}
+  return {...shownOptions(config), digest: configDigest(world, guest)}
+}
+
+/** Options for a reply: the password is hidden, and the description has no white space at its end (`parse_vm_config`). */
+export function shownOptions(config: GuestConfig): GuestConfig {
+  const description = String(config['description'] ?? '').trimEnd()
+  return withOptions(hidePassword(config), {description: description === '' ? null : description})
 }
 
 /** Replaces passwords by asterisks. */
@@ -118,7 +124,7 @@ interface PendingEntry {
 /** The reply to `GET …/pending`. */
 export function pendingEntries(world: World, guest: GuestRecord): readonly PendingEntry[] {
   const pending = guest.pending ?? {}
-  const config = {...hidePassword(guest.config), digest: configDigest(world, guest)}
+  const config = {...shownOptions(guest.config), digest: configDigest(world, guest)}
   const keys = new Set([...Object.keys(config), ...Object.keys(pending)])
   return [...keys].map((key) => {
     const value = config[key as keyof typeof config] as number | string | undefined

@@ -364,7 +364,8 @@ async function planValue(
   } else if (key === 'boot') {
     checkBootDevices(guest, change, String(given))
   } else {
-    checkDeviceAccess(call, vmid, undefined, {[key]: given})
+    // replacing a device also needs the right to remove the previous one
+    for (const device of [config[key], given]) checkDeviceAccess(call, vmid, undefined, {[key]: device})
   }
 
   const now = loadVm(world, node, vmid)

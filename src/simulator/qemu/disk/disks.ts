@@ -93,7 +93,9 @@ async function createDisk(
         ? await createImage(world, request, key, drive, storage, bytes, volumes, progress)
         : await importImage(world, request, key, drive, storage, source, progress)
     if (source !== undefined) volumes.push(volume)
-    const created = withProperties(plain, {size: formatDiskSize(volume.size)}, volume.volid)
+    // a new disk is recorded with the requested size, even if the storage has rounded it up
+    const size = source === undefined && key !== 'efidisk0' && key !== 'tpmstate0' ? bytes : volume.size
+    const created = withProperties(plain, {size: formatDiskSize(size)}, volume.volid)
     progress.log(`${key}: successfully created disk '${printDrive(created)}'`)
     return created
   }

@@ -1,0 +1,69 @@
+import {buffer} from 'node:stream/consumers'
+import {err, ok, safeTry} from 'neverthrow'
+import {fail, failure} from '../../domain/failure.js'
+import {parseExport, type StoredExport} from '../../services/resource/stored-export.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Async} from '../catalog/payload.js'
+import {selectBackup, type Backup} from '../catalog/selection.js'
+import {chooseBackup, listBackups, openBackup} from '../jobs/backups.js'
+import type {Chunks} from '../programs/streams.js'
+import {readEntries} from '../programs/tar-entries.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {targetsOf} from '../settings/target.js'
+import {tarOf} from '../sources/unpack.js'
+
+/** An export is read into memory. Real ones take about 3 KiB per resource. */
+const MAX_BYTES = 64 * 2 ** 20
+
+/**
+ * Returns the newest export at or before a time, or else the oldest one, from any destination.
+ * Fails with `not-found` if there is none, or with the failure of a destination that may have one.
+ * @param before ms since 1970
+ */
+export function chooseExport(autopilot: Autopilot, service: ServiceSettings, before: number): Async<Backup> {
+  const {settings, timing} = autopilot
+  return safeTry(async function* () {
+    const chosen = await chooseBackup(autopilot, service, {before})
+    if (chosen.isOk()) return chosen
+
+    const all: Backup[] = []
+    for (const target of targetsOf(settings, service)) all.push(...(await listBackups(autopilot, target).unwrapOr([])))
+    for (const time of all.map((backup) => backup.time).sort((a, b) => a - b)) {
+      const oldest = selectBackup(all, {before: time}, timing.now())
+      if (oldest !== undefined) return ok(oldest)
+    }
+
+    if (chosen.error.kind !== 'not-found') yield* err(chosen.error)
+    return fail('not-found', 'the autopilot has no export of the cluster yet', {
+      hint: `Its daemon stores one every day. To store one now: homelab autopilot backup run ${service.name}`,
+    })
+  })
+}
+
+/** Reads a stored export without writing to the disk. Fails with `check-failed` if it is damaged, malformed or too large. */
+export function readExport(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Async<StoredExport> {
+  const files = new Map<string, string>()
+  let isTooLarge = false
+  async function* limited(chunks: Chunks): Chunks {
+    let bytes = 0
+    for await (const chunk of chunks) {
+      bytes += chunk.length
+      isTooLarge = bytes > MAX_BYTES
+      if (isTooLarge) throw new Error('the export is too large')
+      yield chunk
+    }
+  }
+
+  async function collect(chunks: Chunks): Promise<void> {
+    for await (const {entry, take} of readEntries(limited(chunks))) {
+      const isPlain = entry.type === 'file' && entry.extents === undefined
+      if (isPlain) files.set(entry.path.slice(1), (await buffer(take(entry.size))).toString())
+    }
+  }
+
+  return openBackup(autopilot, service, backup)
+    .andThen((payload) => tarOf(payload, backup.id))
+    .andThen((stream) => stream.read(collect))
+    .mapErr((failed) => (isTooLarge ? failure('check-failed', `${backup.id} is too large for an export`) : failed))
+    .andThen(() => parseExport(files))
+}

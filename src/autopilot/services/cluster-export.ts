@@ -1,0 +1,82 @@
+import {Readable} from 'node:stream'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail} from '../../domain/failure.js'
+import type {Export} from '../../services/resource/export.js'
+import type {Autopilot} from '../autopilot.js'
+import {sinkFailure, type Async, type Stream} from '../catalog/payload.js'
+import {ARCHIVE_END, encodeHeader, padding} from '../programs/tar-entries.js'
+import type {Component} from '../settings/component.js'
+import {CLUSTER_EXPORT} from '../settings/target.js'
+import type {ServiceFiles} from '../sources/kind.js'
+import {fileRestorer} from '../sources/restore-files.js'
+import type {ServiceKind} from './kind.js'
+
+const RESTORED_FILES: ServiceFiles = {
+  paths: async () => ok([]),
+  checkInPlace: async () =>
+    fail('not-supported', 'an export of the cluster cannot be restored in place', {
+      hint: 'Use --to DIR, and then: homelab proxmox apply -f DIR',
+    }),
+}
+
+/** The configuration of the cluster as resource files. Config files cannot list this kind. */
+export const clusterExport: ServiceKind = {
+  type: CLUSTER_EXPORT,
+  description: 'The daily export of the cluster.',
+  settings: {},
+  source: (service, autopilot) => ({
+    ...fileRestorer(service, RESTORED_FILES, autopilot),
+    check: () => new ResultAsync(autopilot.cluster()).map(() => undefined),
+    capture: (_context, use) =>
+      safeTry(async function* () {
+        const exported = yield* readCluster(autopilot)
+        const {exportFiles} = await import('../../services/resource/stored-export.js')
+        const value = yield* use({stream: tarOfTexts(exportFiles(exported), autopilot.timing.now())})
+        return ok({value, components: gapsIn(exported), warnings: []})
+      }),
+  }),
+}
+
+/** Exports the cluster. If nothing at all can be read, it fails with the first cause. */
+export function readCluster(autopilot: Autopilot): Async<Export> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const {ExportService} = await import('../../services/resource/export.js')
+    const exported = yield* pve.service(ExportService).export()
+    const [gap] = exported.unreadable
+    const isUseless = exported.resources.length === 0 || autopilot.signal.aborted
+    return gap !== undefined && isUseless ? err(gap.failure) : ok(exported)
+  })
+}
+
+/** One component per incomplete kind, because an offline node can make hundreds of resources unreadable. */
+function gapsIn({unreadable}: Export): Component[] {
+  return [...new Set(unreadable.map(({kind}) => kind))].map((name) => {
+    const {hint, message} = unreadable.find(({kind}) => kind === name)!.failure
+    return {name, leftOut: message, ...defined({remedy: hint})}
+  })
+}
+
+/**
+ * Packs texts in memory. Notes of guests can contain passwords, so no temporary file is written, and the modes are private.
+ * @param files by relative path, which must be ASCII and at most one folder deep
+ * @param now ms since 1970
+ */
+function tarOfTexts(files: ReadonlyMap<string, string>, now: number): Stream {
+  const common = {uid: 0, gid: 0, mtime: String(Math.floor(now / 1000))}
+  const folders = new Set([...files.keys()].flatMap((file) => file.split('/').slice(0, -1)))
+  const archive = Buffer.concat([
+    ...[...folders].map((name) => encodeHeader({...common, path: `/${name}`, type: 'directory', mode: 0o700, size: 0})),
+    ...[...files].flatMap(([file, text]) => {
+      const data = Buffer.from(text)
+      const header = encodeHeader({...common, path: `/${file}`, type: 'file', mode: 0o600, size: data.length})
+      return [header, data, padding(data.length)]
+    }),
+    ARCHIVE_END,
+  ])
+  return {
+    format: 'tar',
+    read: (sink) => ResultAsync.fromPromise(sink(Readable.from([archive])), sinkFailure).map(() => []),
+  }
+}

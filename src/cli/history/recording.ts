@@ -1,0 +1,87 @@
+import type {AppEnvironment} from '../../config/locations.js'
+import type {Parameters} from '../../domain/entry/kind.js'
+import type {HistoryRecord, RecordedChange} from '../../domain/history/record.js'
+import {withTimeLimit} from '../../domain/time/time-limit.js'
+import {resumeSession} from '../../proxmox/connection.js'
+import type {Params} from '../../proxmox/encode.js'
+import type {WriteRequest} from '../../proxmox/engine.js'
+import type {Reply} from '../../proxmox/reply.js'
+import {Pve} from '../../repositories/pve.js'
+import {Recorder, type WriteOutcome} from '../../services/history/recorder.js'
+import {HistoryStore} from './store.js'
+
+/** How long the end of a command waits for the results, in ms. A change can have made the server unreachable. */
+const RESULT_TIMEOUT_MS = 15_000
+/** The same after an interruption, when the user wants the prompt back. */
+const INTERRUPTED_TIMEOUT_MS = 2000
+
+/** Writes the changes of one command to the history. A failure costs only the record, never the change. */
+export class Recording {
+  readonly #recorder: Recorder
+  readonly #store: HistoryStore
+  #id: number | undefined
+  #saved: readonly RecordedChange[] = []
+  #problem: string | undefined
+
+  constructor(
+    private readonly pve: Pve,
+    private readonly about: Omit<HistoryRecord, 'changes' | 'id'>,
+    environment: AppEnvironment,
+  ) {
+    this.#store = new HistoryStore(environment)
+    this.#recorder = new Recorder(pve, (changes) => this.save(changes))
+  }
+
+  /** Sends a write request between the reads of the recorder. */
+  async around({method, params, path}: WriteRequest, send: () => Promise<Reply>): Promise<Reply> {
+    const report = await this.#recorder.before({method, path, parameters: parametersOf(params)})
+    let outcome: WriteOutcome = 'unknown'
+    try {
+      const reply = await send()
+      outcome = typeof reply.data === 'string' && reply.data.startsWith('UPID:') ? {upid: reply.data} : 'done'
+      return reply
+    } finally {
+      report(outcome)
+    }
+  }
+
+  /** @returns a warning if the record could not be written */
+  async finish(isInterrupted: boolean): Promise<string | undefined> {
+    const {clock, connection, outside} = this.pve
+    await withTimeLimit(isInterrupted ? INTERRUPTED_TIMEOUT_MS : RESULT_TIMEOUT_MS, async (signal) => {
+      // An interruption has aborted the connection of the command.
+      const used = isInterrupted ? resumeSession(await connection.session(), {clock, random: clock.random}) : connection
+      signal.addEventListener('abort', () => used.close())
+      await this.#recorder.finish(isInterrupted ? new Pve(used, clock, outside) : this.pve)
+      if (isInterrupted) used.close()
+    })
+    const id = this.#id
+    if (id !== undefined && this.#saved.length === 0) this.attempt(() => this.#store.remove(id))
+    return this.#saved.length === 0 ? undefined : this.#problem
+  }
+
+  private save(changes: readonly RecordedChange[]): void {
+    if (JSON.stringify(changes) === JSON.stringify(this.#saved)) return
+    this.#saved = changes
+    this.attempt(() => {
+      this.#id ??= this.#store.reserve()
+      this.#store.write({id: this.#id, ...this.about, changes})
+    })
+  }
+
+  private attempt(write: () => void): void {
+    try {
+      write()
+      this.#problem = undefined
+    } catch (error) {
+      const {code = 'unknown error'} = error as NodeJS.ErrnoException
+      this.#problem = `cannot write the history in ${this.#store.folder} (${code}), so this change cannot be undone`
+    }
+  }
+}
+
+function parametersOf(params: Params = {}): Parameters {
+  const text = (value: unknown) => String(typeof value === 'boolean' ? Number(value) : value)
+  const given = Object.entries(params).filter(([, value]) => value !== undefined && value !== null)
+  return Object.fromEntries(given.map(([key, value]) => [key, Array.isArray(value) ? value.map(text) : text(value)]))
+}

@@ -1,0 +1,93 @@
+import {errAsync, type Result, type ResultAsync} from 'neverthrow'
+import type {ZodMiniType} from 'zod/mini'
+
+import type {ContextSettings} from '../../config/configuration.js'
+import type {AppEnvironment} from '../../config/locations.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {configKind} from '../../domain/guest-config/keys.js'
+import {isOn} from '../../domain/resource/fields.js'
+import {isDocument, type Desired, type Document} from '../../domain/resource/resource.js'
+import type {Secret} from '../../domain/text/secret.js'
+import type {ContainerCreateRequest, VmCreateRequest} from '../../services/create/request.js'
+import {containerRequest} from '../create/container.js'
+import {containerSpec} from '../create/container-options.js'
+import type {GuestFileOptions, InputEnvironment} from '../create/description.js'
+import {keysOfFile, withClass} from '../create/read.js'
+import {vmRequest} from '../create/vm.js'
+import {vmSpec} from '../create/vm-options.js'
+
+/** Keys that are applied when the guest is complete, because they would prevent or precede its setup. */
+const APPLIED_LATER = new Set(['protection', 'start'])
+
+/**
+ * Builds the request that `vm create -f` or `lxc create -f` would build for a document, with the defaults and the machine class.
+ * Keys and forms that only resource files have are left out.
+ * @returns a `usage` failure for an invalid value, or `not-found` for an unknown class
+ */
+export function guestRequestOf(
+  {document, kind}: Desired,
+  password: Secret | undefined,
+  context: ContextSettings,
+  environment: AppEnvironment,
+): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure> {
+  const read = <Ask extends GuestFileOptions, Request>(
+    spec: ZodMiniType<Ask> & {readonly shape: object},
+    build: (ask: Ask, input: InputEnvironment) => Result<Request, Failure>,
+  ): ResultAsync<Request, Failure> => {
+    const parsed = spec.safeParse(creationKeys(document, spec.shape))
+    if (!parsed.success) {
+      const key = parsed.error.issues[0]?.path.join('.')
+      return errAsync(
+        failure('usage', `invalid value for ${key}`, {hint: `See: homelab proxmox ${kind} create --help`}),
+      )
+    }
+
+    return withClass(parsed.data, environment).andThen(({ask, machineClass}) => {
+      // The identity of a guest must not depend on the config file of the user who applies its file.
+      if (ask.count !== undefined && document['count'] === undefined)
+        return fail('usage', `the machine class "${ask.class}" has a count`, {
+          hint: `Add count: ${ask.count} to the file`,
+        })
+      return build(ask, {context, waitFor: [], ...defined({machineClass, password})})
+    })
+  }
+
+  if (kind === 'lxc') {
+    return read(containerSpec, (ask, input) =>
+      keysOfFile(ask.sshKeys, 'sshKeys').andThen((sshKeys) => containerRequest(ask, {...input, ...defined({sshKeys})})),
+    )
+  }
+
+  return read(vmSpec, (ask, input) =>
+    keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys').andThen((sshKeys) =>
+      vmRequest(ask, {...input, options: {}, cloudInit: defined({sshKeys})}),
+    ),
+  )
+}
+
+function creationKeys(document: Document, shape: object): Document {
+  const {boot, cloudInit, disks, nets, options, privileged, ...rest} = withValues(document)
+  const hasSlots = isDocument(disks) || isDocument(nets)
+  const plain = Object.entries({...rest, disks, nets}).filter(
+    ([key, value]) => Object.hasOwn(shape, key) && !APPLIED_LATER.has(key) && value !== undefined && !isDocument(value),
+  )
+  const known = Object.entries(
+    isDocument(options) && Object.hasOwn(shape, 'options') ? withValues(options) : {},
+  ).filter(([key, value]) => configKind('qemu', key) !== undefined && !Array.isArray(value) && !APPLIED_LATER.has(key))
+  return {
+    ...(Object.fromEntries(plain) as Document),
+    // A clone gets the devices of a map after its creation, so it cannot boot from them yet.
+    ...(boot !== undefined && !hasSlots && {boot}),
+    // A clone refuses this key, even with the value that it inherits.
+    ...(isOn(privileged) && {privileged: true}),
+    ...(isDocument(cloudInit) && {cloudInit: withValues(cloudInit)}),
+    ...(known.length > 0 && {options: Object.fromEntries(known)}),
+  }
+}
+
+/** Leaves out the keys that remove a setting. */
+function withValues(document: Document): Document {
+  const isEmpty = (value: unknown) => value === null || value === '' || (Array.isArray(value) && value.length === 0)
+  return Object.fromEntries(Object.entries(document).filter(([, value]) => !isEmpty(value)))
+}

@@ -1,0 +1,47 @@
+import {Flags} from '@oclif/core'
+import {ok} from 'neverthrow'
+
+import {fail} from '../../domain/failure.js'
+import {parsedBy} from '../flags.js'
+
+export const filesFlag = Flags.custom<string>({
+  char: 'f',
+  description: 'Resource file, or folder that is searched for YAML and JSON files. Use - for standard input.',
+  helpValue: 'PATH',
+})
+
+const setFlag = Flags.custom<string>({
+  helpValue: 'NAME',
+  parse: parsedBy((name) =>
+    /^\w[\w.-]{0,62}$/.test(name)
+      ? ok(name)
+      : fail('usage', `invalid name "${name}"`, {hint: 'Use letters, digits, dots and hyphens'}),
+  ),
+})
+
+/** Flags that change the plan, so `diff` takes them as well as `apply`. */
+export const planFlags = {
+  prune: Flags.boolean({description: 'Delete the guests that this set of files created and no longer describes.'}),
+  set: setFlag({
+    description: 'Name of this set of files, for --prune. Default: derived from the absolute path of the files.',
+  }),
+  'allow-no-backup': Flags.boolean({description: 'Delete guests even if they have no backup from the last 24 hours.'}),
+  'empty-disks': Flags.boolean({
+    description: 'Create guests that have no template or image, such as exported ones, with empty disks.',
+  }),
+  secrets: Flags.boolean({
+    description: 'Also send the secrets of resources that already exist. Secrets cannot be compared.',
+  }),
+}
+
+export const restartFlag = {
+  restart: Flags.boolean({description: 'Restart running guests whose changes need it, one at a time.'}),
+}
+
+export interface PlanFlags {
+  readonly prune: boolean
+  readonly set: string | undefined
+  readonly 'allow-no-backup': boolean
+  readonly 'empty-disks': boolean
+  readonly secrets: boolean
+}

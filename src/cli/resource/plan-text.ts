@@ -1,0 +1,199 @@
+import {isDocument, type Difference, type FileValue} from '../../domain/resource/resource.js'
+import {differs, type Applied} from '../../services/resource/apply.js'
+import type {Problem, ResourceReport} from '../../services/resource/report.js'
+import type {View} from '../output/format.js'
+
+const MARKS = {create: '+', update: '~', finish: '~', delete: '-', unknown: '?', unmanaged: ' ', none: '='} as const
+const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
+  ['+', 'green'],
+  ['-', 'red'],
+  ['~', 'yellow'],
+  ['?', 'red'],
+  ['!', 'red'],
+])
+const INDENT = '    '
+
+/** The text of `diff`, and of the plan of `apply` and `undo`. Resources about which there is nothing to say are only counted. */
+export function planText(reports: readonly ResourceReport[], restarts = false): string {
+  const blocks = reports.map((report) => reportLines(report, restarts)).filter((lines) => lines.length > 0)
+  return [...blocks.flat(), ...(blocks.length > 0 ? [''] : []), summaryOf(reports)].join('\n')
+}
+
+/** The text of `diff --since`, whose changes have already happened. */
+export function changesText(reports: readonly ResourceReport[]): string {
+  const count = (wanted: string) => reports.filter(({action}) => action === wanted).length
+  const counts = {
+    created: count('create'),
+    changed: count('update'),
+    deleted: count('delete'),
+    unknown: count('unknown'),
+  }
+  if (countsText(counts) === '') return 'No differences.'
+  const lines = reports.flatMap((report) => reportLines(report, false))
+  return [...lines, '', `${countsText({...counts, unchanged: count('none')})}.`].join('\n')
+}
+
+/** The result of `apply` and `undo`. It says "ok" only if the second comparison found no difference. */
+export function appliedText({applied, ok, remaining, restarted}: Applied): string {
+  const count = (...actions: string[]) => applied.filter(({action}) => actions.includes(action)).length
+  const counts = {
+    created: count('create'),
+    changed: count('update', 'finish'),
+    deleted: count('delete'),
+    restarted: restarted.length,
+  }
+  const done = countsText(counts) || 'nothing to change'
+  const waiting = remaining.filter(({pending}) => pending?.until === 'restart').length
+  const left = remaining.filter(differs).length
+  const ending = waiting === 0 ? '' : `; ${waiting} waiting for a restart`
+  const last = ok ? `ok: ${done}${ending}` : `not ok: ${done}; ${left} still different or unknown${ending}`
+  return [...remaining.flatMap((report) => reportLines(report, false)), last].join('\n')
+}
+
+/** Shows a text about resources. `-o name` and `-o csv` list the resources that differ or were changed. */
+export function planView(text: string, reports: readonly ResourceReport[]): View<ResourceReport> {
+  return {
+    text,
+    paint: paintPlan,
+    rows: reports.filter(({action}) => action !== 'none'),
+    columns: [{key: 'kind'}, {key: 'id'}, {key: 'action'}, {key: 'file'}],
+    nameOf: ({id, kind}) => (id === undefined ? kind : `${kind}/${id}`),
+  }
+}
+
+/** Colors the lines of a plan by their marks. */
+async function paintPlan(text: string): Promise<string> {
+  const {Chalk} = await import('chalk')
+  const chalk = new Chalk({level: 1})
+  const paint = (line: string) => {
+    const color = COLORS.get(/^ *([+~?!-]) /.exec(line)?.[1] ?? '')
+    return color === undefined ? line : chalk[color](line)
+  }
+  return text.split('\n').map(paint).join('\n')
+}
+
+/** The lines for one setting. Lists of maps and texts with several lines show only the items that differ. */
+export function differenceLines({after, before, key: path}: Difference): string[] {
+  const key = oneLine(path)
+  const [earlier, later] = [longItems(before), longItems(after)]
+  if (earlier !== undefined || later !== undefined) {
+    const lines = listDifference(earlier ?? shortItems(before), later ?? shortItems(after))
+    return [`${before === undefined ? '+' : '~'} ${key}:`, ...lines.map((line) => INDENT + line)]
+  }
+
+  if (before === undefined) return [`+ ${key}: ${valueText(after)}`]
+  return [
+    after === undefined ? `- ${key}: ${valueText(before)}` : `~ ${key}: ${valueText(before)} -> ${valueText(after)}`,
+  ]
+}
+
+function reportLines(report: ResourceReport, restarts: boolean): string[] {
+  const {
+    action,
+    differences = [],
+    irreversible = [],
+    notCompared = [],
+    notes = [],
+    pending,
+    problems = [],
+    secrets = [],
+  } = report
+  const {title, unmanaged = [], warnings = []} = report
+  if (action === 'unmanaged') return [`  ${title}: not in the files`]
+  const waitsFor = pending?.until === 'reload' ? 'waits for the network to be applied' : 'waits for a restart'
+  const lines = [
+    ...(action === 'create' ? bySlot(differences) : differences).flatMap(differenceLines),
+    ...secrets.map((secret) => `+ ${oneLine(secret)}`),
+    ...problems.map((problem) => `! ${oneLine(problemText(problem))}`),
+    ...warnings.map((warning) => `warning: ${oneLine(warning)}`),
+    ...irreversible.map((part) => `cannot be undone: ${oneLine(part)}`),
+    ...(pending === undefined
+      ? []
+      : [`${restarts && pending.until === 'restart' ? 'will restart for' : waitsFor}: ${pending.keys.join(', ')}`]),
+    ...notes.map((note) => `note: ${oneLine(note)}`),
+    ...(notCompared.length > 0 ? [`not compared: ${notCompared.join(', ')}`] : []),
+    ...unmanaged.map(({before, key}) => `not in the file: ${key}: ${valueText(before)}`),
+  ]
+  if (lines.length === 0 && action === 'none') return []
+  return [`${MARKS[action]} ${oneLine(title)}`, ...lines.map((line) => INDENT + line)]
+}
+
+/** Puts the parts of a new disk or NIC on one line: `disks.scsi0: {storage: local-lvm, size: 8GiB}`. */
+function bySlot(differences: readonly Difference[]): Difference[] {
+  const lines = new Map<string, Difference>()
+  for (const difference of differences) {
+    const [, slot, part = ''] = /^(\w+\.\w+)\.([\w-]+)$/.exec(difference.key) ?? []
+    const earlier = lines.get(slot ?? '')?.after
+    const after = {...(isDocument(earlier) && earlier), [part]: difference.after ?? null}
+    lines.set(slot ?? difference.key, slot === undefined ? difference : {key: slot, after})
+  }
+
+  return [...lines.values()]
+}
+
+function summaryOf(reports: readonly ResourceReport[]): string {
+  const count = (...actions: string[]) => reports.filter(({action}) => actions.includes(action)).length
+  const refused = reports.filter(({action, problems}) => action !== 'unknown' && problems !== undefined).length
+  const counts = {
+    'to create': count('create'),
+    'to change': count('update', 'finish'),
+    'to delete': count('delete'),
+    unknown: count('unknown'),
+  }
+  const text = countsText(counts)
+  if (text === '') return 'No differences.'
+  return `${countsText({...counts, unchanged: count('none')})}.${refused > 0 ? ` apply would refuse ${refused} of them.` : ''}`
+}
+
+function countsText(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .flatMap(([word, count]) => (count === 0 ? [] : `${count} ${word}`))
+    .join(', ')
+}
+
+function problemText({hint, key, message}: Problem): string {
+  return `${key === undefined ? '' : `${key}: `}${message}${hint === undefined ? '' : `. ${hint}`}`
+}
+
+/** A line break from the server must not start a line that looks like part of the plan. */
+function oneLine(text: string): string {
+  return text.replaceAll(/[\n\r]/g, ' ')
+}
+
+function valueText(value: FileValue | undefined): string {
+  if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`
+  if (isDocument(value)) {
+    const pairs = Object.entries(value).map(([key, inner]) => `${oneLine(key)}: ${valueText(inner)}`)
+    return `{${pairs.join(', ')}}`
+  }
+
+  return typeof value === 'string' && /^$|^\s|\s$|[\n\r]/.test(value) ? JSON.stringify(value) : String(value)
+}
+
+/** The items of a value that is too long for one line; undefined for other values. */
+function longItems(value: FileValue | undefined): string[] | undefined {
+  if (typeof value === 'string') return value.includes('\n') ? value.split('\n').map(oneLine) : undefined
+  return Array.isArray(value) && (value.some(isDocument) || valueText(value).length > 60)
+    ? value.map(valueText)
+    : undefined
+}
+
+function shortItems(value: FileValue | undefined): string[] {
+  return ([value ?? []].flat() as FileValue[]).map(valueText)
+}
+
+/** Marks removed and added items, and keeps the others in between, because the order of firewall rules matters. */
+function listDifference(before: readonly string[], after: readonly string[]): string[] {
+  const lines: string[] = []
+  let position = 0
+  for (const item of after) {
+    const found = before.indexOf(item, position)
+    if (found === -1) lines.push(`+ ${item}`)
+    else {
+      lines.push(...before.slice(position, found).map((removed) => `- ${removed}`), `  ${item}`)
+      position = found + 1
+    }
+  }
+
+  return [...lines, ...before.slice(position).map((removed) => `- ${removed}`)]
+}

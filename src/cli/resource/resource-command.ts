@@ -1,0 +1,109 @@
+import {ResultAsync, type Result} from 'neverthrow'
+
+import {defined} from '../../domain/defined.js'
+import {EXIT_CODES, type Failure} from '../../domain/failure.js'
+import type {Change, Desired} from '../../domain/resource/resource.js'
+import type {Plan} from '../../services/operation/plan.js'
+import type {Applied, Diff} from '../../services/resource/apply.js'
+import type {ApplySettings} from '../../services/resource/kind.js'
+import {titleOf, type ResourceReport} from '../../services/resource/report.js'
+import {carryOut, type ChangeFlags} from '../change.js'
+import {UndoableCommand} from '../entry/undoable-command.js'
+import {defaultSetName, loadResources} from './files.js'
+import type {PlanFlags} from './flags.js'
+import {appliedText, planText, planView} from './plan-text.js'
+import {readSecret, saveSecret} from './secrets.js'
+import {stagedRecords} from './staged-records.js'
+
+/** Base of the commands that compare or change resources. */
+export abstract class ResourceCommand extends UndoableCommand {
+  static override baseFlags = UndoableCommand.baseFlags
+
+  /** True after `--yes`, which also switches off confirm-or-revert. */
+  #isAgreed = false
+
+  /** Reads and validates the files, before any request is sent. */
+  protected async load(
+    paths: readonly string[],
+    flags: PlanFlags,
+  ): Promise<{desired: Desired[]; settings: ApplySettings}> {
+    const desired = await this.unwrap(loadResources(paths, this.runtime))
+    const set = flags.set ?? defaultSetName(paths, this.runtime.cwd)
+    if (flags.prune && set === undefined)
+      this.fail('usage', '--prune needs the name of the set when the files come from standard input', {
+        hint: 'Add --set NAME',
+      })
+    const choices = {
+      prune: flags.prune,
+      allowNoBackup: flags['allow-no-backup'],
+      emptyDisks: flags['empty-disks'],
+      sendSecrets: flags.secrets,
+    }
+    return {desired, settings: {...(await this.applySettings()), ...choices, ...defined({set})}}
+  }
+
+  /** The access to files and programs that every plan can use. */
+  protected async applySettings(): Promise<ApplySettings> {
+    const {environment, signal} = this
+    return {
+      staged: stagedRecords(environment, (await this.settings()).endpoints),
+      guard: (changes, run) => (this.#isAgreed ? run() : new ResultAsync(this.guard(changes, run))),
+      readSecret: (reference, desired) => readSecret(reference, desired, environment, signal),
+      guestRequest: (desired, password) =>
+        ResultAsync.fromSafePromise(Promise.all([import('./create-guest.js'), this.settings()])).andThen(
+          ([{guestRequestOf}, context]) => guestRequestOf(desired, password, context, environment),
+        ),
+      keepSecret: (name, secret) =>
+        saveSecret(name, secret, environment).map((file) =>
+          this.progress.note(`the secret of ${name} is saved in ${file}`),
+        ),
+    }
+  }
+
+  /** Runs changes that can block access to the nodes, and reverts them unless the user confirms them afterwards. */
+  private async guard(
+    changes: readonly Change[],
+    run: () => ResultAsync<void, Failure>,
+  ): Promise<Result<void, Failure>> {
+    if (changes.some(({action, present}) => action === 'finish' || (present?.pending?.length ?? 0) > 0)) {
+      this.progress.note('these network changes cannot be undone automatically, because some were staged earlier')
+      return run()
+    }
+
+    const title = changes.map((change) => `${change.action} ${titleOf(change.present ?? change)}`).join(', ')
+    const targets = changes.map(({action, id, keys, kind}) => ({kind, id, ...(action === 'update' && {keys})}))
+    const result = await this.keepOrUndoStep({title, targets, isAtomic: false}, run)
+    if (result.isOk()) this.progress.start('apply the changes')
+    return result
+  }
+
+  /** Shows a plan, asks, and applies it. The exit code is 9 if the cluster still differs afterwards. */
+  protected async applyPlan(
+    plan: Plan<Diff, Applied>,
+    flags: ChangeFlags & {readonly restart?: boolean},
+    verb: string,
+  ): Promise<object> {
+    this.#isAgreed = flags.yes === true
+    const text = planText(plan.preview.resources, flags.restart)
+    if (flags['dry-run'] === true)
+      return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
+    // The log of a pipeline should show what was changed, although nobody is asked.
+    if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.note(text)
+    const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
+    const applied = (await carryOut(this, explained, flags, {
+      planned: () => text,
+      question: `${verb} these changes?${plan.destructive ? ' They delete data.' : ''}`,
+      progress: 'apply the changes',
+      done: appliedText,
+    })) as Applied
+    if (!applied.ok) this.endWith(EXIT_CODES.partial)
+    return this.present(applied, planView(appliedText(applied), applied.applied))
+  }
+}
+
+/** Says how far a failed run got. */
+function withProgress(cause: Failure): Failure {
+  const {applied = [], planned} = cause.details as {applied?: readonly ResourceReport[]; planned?: number}
+  const progress = `${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: homelab proxmox history`
+  return {...cause, hint: cause.hint === undefined ? progress : `${cause.hint}. ${progress}`}
+}

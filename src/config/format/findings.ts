@@ -1,0 +1,73 @@
+import type {$ZodIssue} from 'zod/v4/core'
+
+import {dictionary} from '../../domain/dictionary.js'
+import {closest} from '../../domain/text/suggest.js'
+import type {Finding} from './cross-checks.js'
+
+/** What the findings need to know about a file format. */
+export interface Vocabulary {
+  /** The allowed keys at a path, for "did you mean". */
+  readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
+  /** Returns how to write the value at a path, if there are several ways. If undefined, the value can be a text or a list of texts. */
+  readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
+}
+
+/** Explains an issue of zod. Never includes the value, which may be a secret. */
+export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Finding[] {
+  const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a text or a list of texts'
+  const path = issue.path
+  if (issue.code !== 'unrecognized_keys' && valueAt(root, path) === undefined) {
+    return [{path, message: 'is missing', remedy: 'add it'}]
+  }
+
+  switch (issue.code) {
+    case 'unrecognized_keys':
+      return issue.keys.map((key) => {
+        const known = form.knownKeys(path)
+        const near = closest(key, known)
+        return {
+          path: [...path, key],
+          message: 'is not a known key',
+          remedy: near === undefined ? `known are ${known.join(', ')}` : `did you mean ${near}?`,
+        }
+      })
+
+    case 'invalid_type': {
+      const what = NAMES[issue.expected] ?? issue.expected
+      return [{path, message: `is not ${what}`, remedy: `write ${what}`}]
+    }
+
+    case 'invalid_union':
+      return [{path, message: 'is not valid', remedy: severalForms(path)}]
+
+    case 'too_small': {
+      const empty = issue.origin !== 'number' && issue.origin !== 'int'
+      return [
+        {
+          path,
+          message: empty ? 'is empty' : `is less than ${issue.minimum}`,
+          remedy: empty ? 'fill it or remove it' : `use ${issue.minimum} or more`,
+        },
+      ]
+    }
+
+    default:
+      return [{path, message: 'is not valid', remedy: severalForms(path)}]
+  }
+}
+
+export function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
+  return path.reduce<unknown>(
+    (value, part) => (value as Readonly<Record<PropertyKey, unknown>> | null | undefined)?.[part],
+    root,
+  )
+}
+
+const NAMES = dictionary<string>({
+  array: 'a list',
+  int: 'a whole number',
+  number: 'a whole number',
+  object: 'a map of keys',
+  record: 'a map of keys',
+  string: 'a text',
+})

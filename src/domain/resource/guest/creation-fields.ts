@@ -1,0 +1,86 @@
+import {numberedNames} from '../../create/names.js'
+import type {Dictionary} from '../../dictionary.js'
+import type {GuestType} from '../../guest.js'
+import {FLAG, isOn, TEXT, TEXTS, textWhere, type Field} from '../fields.js'
+import type {Mistake} from '../format.js'
+import type {Document} from '../resource.js'
+
+const atCreation = (description: string, {schema} = TEXT): Field => ({
+  schema,
+  description: `${description} Only counts at creation.`,
+})
+
+const STATE: Field = {
+  schema: textWhere((text) => text === 'running' || text === 'stopped', 'write running or stopped'),
+  description: 'Start the guest (running) or shut it down (stopped). Without this key, the power state is left alone.',
+  toFile: (key, value) => (key === 'state' ? value : undefined),
+  toApi: (value) => (value === null ? {} : {state: String(value)}),
+}
+
+/** The keys that describe how a guest is created, and its power state. None of them is exported. */
+export function creationFields(type: GuestType): Dictionary<Field> {
+  const forVms = {
+    iso: atCreation('ISO image to install from, e.g. local:iso/debian.iso.'),
+    image: atCreation('Disk image to create the VM from: a URL, or a volume ID such as local:import/debian.qcow2.'),
+    imageStorage: atCreation('Storage to download the image to.'),
+    checksum: atCreation('Checksum of the image, e.g. sha256:DIGEST.'),
+    empty: atCreation('Create the VM with an empty disk and no operating system.', FLAG),
+    secureBoot: atCreation('Enroll the Secure Boot keys. They are enrolled by default with UEFI firmware.', FLAG),
+    tpm: atCreation('Add a TPM 2.0 device.', FLAG),
+  }
+  const forContainers = {
+    oci: atCreation('OCI image to create the container from, e.g. docker.io/library/nginx:1.27.'),
+    download: atCreation('Download the template if it is not on any storage yet.', FLAG),
+    templateStorage: atCreation('Storage to download the template or OCI image to.'),
+    sshKeys: atCreation('Public SSH keys to authorize for root: the keys themselves, not file names.', TEXTS),
+  }
+  return {
+    template: atCreation('Template to create the guest from.'),
+    linked: atCreation("Create a linked clone, which shares the template's disks.", FLAG),
+    class: atCreation('Machine class, a named set of guest settings in your config file.'),
+    storage: atCreation('Storage for the disks that name none.'),
+    ...(type === 'qemu' ? forVms : forContainers),
+    count: {
+      schema: textWhere((text) => /^(?:[1-9]\d?|100)$/.test(text), 'write a number from 1 to 100'),
+      description: 'Describe this many guests, named NAME-1, NAME-2 and so on. With vmid, they have consecutive VMIDs.',
+    },
+    start: atCreation('Start the guest when it is complete. To keep it running, use state.', FLAG),
+    rmOnFailure: atCreation('Delete the new guest if a step of its setup fails.', FLAG),
+    state: STATE,
+  }
+}
+
+/** True if a document says what to create its guest from. A machine class must then contain a source. */
+export function hasSource(document: Document): boolean {
+  return isOn(document['empty']) || ['class', 'image', 'iso', 'oci', 'template'].some((key) => key in document)
+}
+
+/** The documents of the single guests that a document with `count` describes. */
+export function expandCount(document: Document): Document[] {
+  const {count, name, vmid} = document
+  if (count === undefined) return [document]
+  return numberedNames(String(name), Number(count))
+    .unwrapOr([])
+    .map((numbered, index) => ({
+      ...document,
+      name: numbered,
+      ...(vmid !== undefined && {vmid: String(Number(vmid) + index)}),
+    }))
+}
+
+/** Finds the contradictions among the keys of `creationFields`. */
+export function creationMistakes(document: Document): Mistake[] {
+  const {cloudInit, count, ip, ip6, isTemplate, mac, name, nets, start, state} = document
+  const mistakes: Mistake[] = []
+  const add = (key: string, message: string, remedy: string) => mistakes.push({path: [key], message, remedy})
+  if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0))
+    add('count', 'needs a name that can be numbered', 'write a name of letters, digits and hyphens')
+  const {ip: ownIp, ip6: ownIp6} = (cloudInit ?? {}) as Document
+  const addresses = JSON.stringify([ip, ip6, mac, nets, ownIp, ownIp6])
+  if (Number(count) > 1 && /[\da-f:]\/\d|(?:[\da-f]{2}:){5}/i.test(addresses))
+    add('count', 'conflicts with a static IP or MAC address', 'use DHCP, or describe each guest')
+  if (isOn(isTemplate) && (isOn(start) || state === 'running'))
+    add(isOn(start) ? 'start' : 'state', 'conflicts with isTemplate', 'remove it, because a template cannot run')
+  if (isOn(start) && state === 'stopped') add('start', 'conflicts with state: stopped', 'remove one of them')
+  return mistakes
+}

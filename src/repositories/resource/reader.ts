@@ -1,0 +1,105 @@
+import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+
+import type {Parameters, Values} from '../../domain/entry/kind.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {ParameterSet} from '../../schema/parameter-set.js'
+import {loadSchema, PVE_VERSIONS, type Schema} from '../../schema/schema.js'
+import {validateParameters} from '../../schema/validate.js'
+import {errorsByParameter} from '../../proxmox/reply.js'
+import type {EntryRequest} from '../entry.js'
+import {describing, reasonOf} from '../parameter-errors.js'
+import type {Pve} from '../pve.js'
+import {ask, record, records} from '../reply.js'
+
+/** The API description of the server's release. It is loaded once, and shared by all readers. */
+export class ApiDescription {
+  /** False for releases newer than all descriptions, whose unknown parameters may be valid. */
+  readonly isExact: boolean
+  readonly #schema: Schema
+  readonly #sets = new Map<string, ParameterSet>()
+
+  /** @param release e.g. `9.2` */
+  constructor(readonly release: string) {
+    const version = describing(release, PVE_VERSIONS)
+    this.isExact = version !== undefined
+    this.#schema = loadSchema(version ?? PVE_VERSIONS.at(-1)!)
+  }
+
+  /** @param methods e.g. `PUT /storage/{storage}` */
+  parameters(...methods: readonly string[]): ParameterSet {
+    const known = this.#sets.get(methods.join()) ?? new ParameterSet(this.#schema, methods)
+    this.#sets.set(methods.join(), known)
+    return known
+  }
+
+  /** The reasons why the server would reject a request, by parameter. Empty unless the description is exact. */
+  errors({method, parameters, path}: EntryRequest): [string, string][] {
+    const found = this.isExact ? this.#schema.match(method.toUpperCase(), path.replaceAll('%2F', '/')) : undefined
+    if (found === undefined) return []
+    // Only the server knows its custom CPU models, so any name is accepted.
+    const context = {customCpuModels: {has: () => true}}
+    const checked = validateParameters(found.method, {...found.pathParams, ...parameters}, context)
+    const errors = Object.entries(checked.ok ? {} : errorsByParameter(checked.errors))
+    return errors.map(([name, problem]) => [name.replace(/\[\d+\]$/, ''), reasonOf(problem, this.release)])
+  }
+}
+
+/** Reads the cluster at one moment: each request is sent at most once. Use `fresh` to see later changes. */
+export class ClusterReader {
+  readonly #answers = new Map<unknown, unknown>()
+
+  constructor(
+    readonly pve: Pve,
+    readonly api: ApiDescription,
+  ) {}
+
+  fresh(): ClusterReader {
+    return new ClusterReader(this.pve, this.api)
+  }
+
+  /** Runs a lookup only once for this reader. The function is its own key, so it must not be created for each call. */
+  once<T>(lookup: (reader: ClusterReader) => T): T {
+    return this.#remember(lookup, () => lookup(this))
+  }
+
+  /** A GET request whose answer is a list of objects. */
+  rows(path: string, parameters: Parameters = {}): ResultAsync<Values[], Failure> {
+    return ask(`read ${path}`, () => this.#get(path, parameters), records)
+  }
+
+  /** A GET request whose answer is an object. */
+  object(path: string, parameters: Parameters = {}): ResultAsync<Values, Failure> {
+    return ask(`read ${path}`, () => this.#get(path, parameters), record)
+  }
+
+  /**
+   * Proxmox VE leaves out of its lists what a login may not see, without any error. Call this before you conclude from a list that
+   * something does not exist.
+   * @param path in the permission tree, e.g. `/storage/nas`
+   * @param privileges one of them is enough
+   * @param below true to require the privilege on everything below the path too
+   * @returns `permission` if the login has none of the privileges
+   */
+  requireAudit(path: string, privileges: readonly string[], below = false): ResultAsync<void, Failure> {
+    return this.object('/access/permissions', {path}).andThen((answer) => {
+      const granted = (Object.values(answer)[0] ?? {}) as Values
+      const isGranted = (privilege: string) => (below ? Number(granted[privilege]) === 1 : privilege in granted)
+      if (privileges.some(isGranted)) return okAsync(undefined)
+      const hint = `To grant it: homelab proxmox acl add ${path} --role PVEAuditor, with --user or --token`
+      return errAsync(failure('permission', `this login lacks ${privileges[0]} on ${path}`, {hint}))
+    })
+  }
+
+  #get(path: string, parameters: Parameters): Promise<unknown> {
+    return this.#remember(JSON.stringify([path, parameters]), async () => {
+      const reply = await this.pve.connection.request('get', path, parameters)
+      if (reply.isErr()) throw reply.error
+      return reply.value.data
+    })
+  }
+
+  #remember<T>(key: unknown, create: () => T): T {
+    if (!this.#answers.has(key)) this.#answers.set(key, create())
+    return this.#answers.get(key) as T
+  }
+}

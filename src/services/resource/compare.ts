@@ -1,0 +1,67 @@
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import {dictionary} from '../../domain/dictionary.js'
+import type {Failure} from '../../domain/failure.js'
+import {isMasked} from '../../domain/resource/masks.js'
+import {stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
+import {applyPatch} from '../../domain/resource/settings.js'
+import type {PlanContext} from './kind.js'
+import {kindOf} from './stages.js'
+
+/** A desired state next to the present one. */
+export interface Comparison {
+  readonly desired: Desired
+  readonly present: Resource | undefined
+  /** Absent if there is nothing to do. */
+  readonly change?: Change
+  /** What an interrupted run has left undone. */
+  readonly unfinished?: string
+}
+
+/**
+ * Reads a resource and works out what has to change.
+ * @returns the failure of the read. The resource is then unknown, and must count neither as equal nor as missing
+ */
+export function compare(desired: Desired, context: PlanContext): ResultAsync<Comparison, Failure> {
+  const kind = kindOf(desired)
+  return safeTry(async function* () {
+    // A deletion is assessed and recorded with all settings.
+    const present = yield* kind.read(context.reader, desired.id, desired.isAbsent ? undefined : desired)
+    const unfinished = yield* await (kind.unfinished?.(desired, present, context) ?? ok(undefined))
+    const before = stateOf(present)
+    const patch = desired.isAbsent ? {} : desired.patch(dictionary(present?.settings ?? {}))
+    const canonical = yield* kind.comparer(context.reader)
+    const differs = (key: string) =>
+      present === undefined
+        ? patch[key] !== null
+        : canonical(key, patch[key] ?? undefined) !== canonical(key, before[key])
+    const keys = Object.keys(patch).filter(differs)
+    // Another spelling of the present value is never sent: on a running guest it could become a pending change.
+    const settings = applyPatch(before, Object.fromEntries(keys.map((key) => [key, patch[key] ?? null])))
+    // A setting that contains a secret cannot change without it.
+    const isSent = (key: string) =>
+      present === undefined ||
+      (keys.includes(key) && isMasked(settings[key])) ||
+      (context.sendSecrets === true && kind.keepsSecret?.(key, present) !== true)
+    const secrets = desired.isAbsent ? [] : desired.secrets.filter(({key}) => isSent(key))
+
+    const action =
+      actionFor(desired, present, keys.length + secrets.length > 0) ?? (unfinished === undefined ? undefined : 'finish')
+    const isUnfinished = unfinished !== undefined
+    const id = present?.id ?? desired.id
+    return ok({
+      desired,
+      present,
+      ...(action !== undefined && {
+        change: {kind: desired.kind, id, action, desired, present, settings, keys, secrets, isUnfinished},
+      }),
+      ...(unfinished !== undefined && {unfinished}),
+    })
+  })
+}
+
+function actionFor({isAbsent}: Desired, present: Resource | undefined, differs: boolean): Change['action'] | undefined {
+  if (present === undefined) return isAbsent ? undefined : 'create'
+  if (isAbsent) return 'delete'
+  return differs ? 'update' : undefined
+}

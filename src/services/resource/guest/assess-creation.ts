@@ -1,0 +1,129 @@
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import {failure, type Failure} from '../../../domain/failure.js'
+import {vmidIn, type Guest} from '../../../domain/guest.js'
+import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
+import {isSlot} from '../../../domain/resource/guest/disks.js'
+import type {Change} from '../../../domain/resource/resource.js'
+import {applyPatch, settingsFrom, type Settings} from '../../../domain/resource/settings.js'
+import {Secret} from '../../../domain/text/secret.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {GuestPreview} from '../../create/report.js'
+import type {Assessment, PlanContext, Refusal} from '../kind.js'
+import {assessAgainst} from './assess.js'
+import {missingFiles, nodeForBlank} from './blank.js'
+import {previewFromSource, typeOf} from './create.js'
+import {newestBackup} from './delete.js'
+import {requireGuest} from './lookup.js'
+import {readState} from './read.js'
+
+/** Stands for the VMID of a guest that has none yet. */
+const ANY_VMID = 999_999_999
+
+/** Checks the creation of a guest, and all settings that it gets afterwards. */
+export function assessCreation(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  const {emptyDisks = false, undoOf} = context
+  const {document} = change.desired
+  return safeTry(async function* () {
+    if (undoOf !== undefined || (!hasSource(document) && !emptyDisks)) return err(await withoutData(change, context))
+    const warnings = change.settings['lxc'] === undefined ? [] : [rawLinesWarning(change, document['node'])]
+    if (!hasSource(document)) {
+      const node = yield* nodeForBlank(change, context)
+      const isContainer = typeOf(change) === 'lxc'
+      if (isContainer && change.settings['rootfs'] === undefined)
+        return err(failure('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'}))
+      const inherited = isContainer ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
+      const refusals = yield* settingRefusals(change, node, inherited, context)
+      const missing = await missingFiles(change, node, context)
+      return ok({
+        refusals: [...refusals, ...missing],
+        warnings: [`is created on ${node} with empty disks`, ...warnings],
+      })
+    }
+
+    const preview = yield* previewFromSource(change, context)
+    if (preview === undefined) {
+      const inherited = typeOf(change) === 'lxc' ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
+      const refusals = yield* settingRefusals(change, undefined, inherited, context)
+      return ok({
+        refusals,
+        warnings,
+        notes: ['its source and node are checked later, because it depends on other changes in this plan'],
+      })
+    }
+
+    const refusals = yield* settingRefusals(change, preview.node, yield* initialSettings(preview, context), context)
+    const making = preview.steps.filter((step) => !/^(?:add|grow|put|set) /.test(step)).join(', ')
+    return ok({
+      refusals,
+      warnings: [...(preview.warnings ?? []), ...warnings],
+      notes: [`on ${preview.node}: ${making}`, ...(preview.notes ?? [])],
+    })
+  })
+}
+
+/** Explains how to add the raw `lxc.*` lines, which the API cannot write. */
+export function rawLinesWarning({id}: Change, node: unknown): string {
+  const file = `/etc/pve/lxc/${vmidIn(id) ?? 'VMID'}.conf`
+  const place = typeof node === 'string' && node !== 'auto' ? `node ${node}` : 'its node'
+  return `options.lxc cannot be set through the API, and will still differ. Add its lines to ${file} on ${place}`
+}
+
+/** The refusal for a guest whose settings are known, but whose data is not. */
+async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promise<Failure> {
+  const vmid = vmidIn(change.id)
+  const backup =
+    vmid === undefined ? undefined : await newestBackup(reader.pve, {type: typeOf(change), vmid}, change.settings)
+  const restore =
+    backup && `Restore its newest backup: homelab proxmox backup restore ${shellWord(backup.volume)} --vmid ${vmid}`
+  if (undoOf !== undefined)
+    return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
+  const sources = typeOf(change) === 'qemu' ? 'template, iso or image' : 'template or oci'
+  const hint =
+    restore === undefined
+      ? `Add ${sources} to the file, or use --empty-disks to create it without data`
+      : `${restore}. To create it without data, use --empty-disks`
+  return failure('refused', 'does not exist, and its file names no source for its disks', {hint})
+}
+
+/** The settings that the create command gives a guest, including those that it inherits from a template. */
+function initialSettings({parameters, source}: GuestPreview, {reader}: PlanContext): ResultAsync<Settings, Failure> {
+  return safeTry(async function* () {
+    const template =
+      source.kind === 'template'
+        ? yield* readState(reader, yield* requireGuest(reader, String(source.vmid)))
+        : undefined
+    const own = settingsFrom(parameters, (key) => !(parameters[key] instanceof Secret))
+    return ok(applyPatch(template?.settings ?? {}, {...own, protection: null}))
+  })
+}
+
+/**
+ * Checks the desired settings as an update of a guest that has the initial ones.
+ * @param node undefined if the node and the devices of the guest are not known yet
+ */
+function settingRefusals(
+  change: Change,
+  node: string | undefined,
+  initial: Settings,
+  context: PlanContext,
+): ResultAsync<Refusal[], Failure> {
+  const type = typeOf(change)
+  const vmid = vmidIn(change.id) ?? ANY_VMID
+  const guest: Guest = {type, vmid, node: node ?? 'NODE', status: 'stopped', template: false, tags: []}
+  const patch = change.desired.patch(initial)
+  const isChecked = (key: string) =>
+    !['lxc', 'state', 'template'].includes(key) && (node !== undefined || (key !== 'boot' && !isSlot(type, key)))
+  const keys = Object.keys(patch).filter((key) => isChecked(key) && (patch[key] ?? undefined) !== initial[key])
+  const state = {guest, config: initial, settings: initial, running: initial, pending: []}
+  const explain = (cause: Failure): Failure => {
+    const hint = cause.hint
+      ?.replace(`set ${ANY_VMID}`, 'set VMID')
+      .replace(', or run on', ', or leave it out and later run on')
+    return hint === undefined ? cause : {...cause, hint}
+  }
+
+  return assessAgainst(state, {...change, keys, settings: applyPatch(initial, patch)}, context).map(({refusals = []}) =>
+    refusals.map((refusal) => ({...refusal, failure: explain(refusal.failure)})),
+  )
+}

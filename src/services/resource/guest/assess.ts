@@ -1,0 +1,224 @@
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import {nameWarnings} from '../../../domain/create/names.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
+import {isCloudInitKey} from '../../../domain/guest-config/keys.js'
+import {guestCommand} from '../../../domain/guest/native-command.js'
+import {
+  diskChange,
+  diskRefusal,
+  diskWarnings,
+  type DiskChange,
+  type GuestState,
+} from '../../../domain/resource/guest/disk-changes.js'
+import {hasFixedSize, isSlot} from '../../../domain/resource/guest/disks.js'
+import {isNetKey, parseNet} from '../../../domain/resource/guest/nets.js'
+import {needsRoot} from '../../../domain/resource/guest/root-only.js'
+import {textOf} from '../../../domain/resource/guest/values.js'
+import type {Change} from '../../../domain/resource/resource.js'
+import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
+import {parsePropertyString} from '../../../domain/text/property-string.js'
+import {PoolRepository} from '../../../repositories/cluster/pools.js'
+import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {nameKey} from '../../guest-config/config.js'
+import {StorageCheck} from '../../storage/check.js'
+import {TemplateService} from '../../template/convert.js'
+import type {Assessment, PlanContext, Refusal} from '../kind.js'
+import {guestIndex, requireGuest} from './lookup.js'
+import {guestPath, readState} from './read.js'
+import {configKeys, valueToSend} from './update.js'
+
+/** Storages whose volumes can only be raw. */
+const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/
+
+/** Checks the update of an existing guest, with GET requests only. */
+export function assessUpdate(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  return requireGuest(context.reader, change.id)
+    .andThen((guest) => readState(context.reader, guest))
+    .andThen((state) => assessAgainst(state, change, context))
+}
+
+/** Checks a change against a configuration, which can also be that of a guest that does not exist yet. */
+export function assessAgainst(
+  state: GuestState,
+  change: Change,
+  context: PlanContext,
+): ResultAsync<Assessment, Failure> {
+  const {reader} = context
+  return safeTry(async function* () {
+    const {config, guest} = state
+    if (config['lock'] !== undefined) {
+      const hint = `Wait for its task to end: homelab proxmox task list`
+      return ok({refusals: [{failure: failure('locked', `is locked (${textOf(config['lock'])})`, {hint})}]})
+    }
+
+    const disks = change.keys
+      .filter((key) => isSlot(guest.type, key))
+      .map((key) => diskChange(key, state.settings, change.settings))
+    const found: Refusal[] = [
+      ...disks.flatMap((disk) => diskRefusal(disk, state, context.undoOf !== undefined) ?? []),
+      ...impossible(change, state),
+      ...invalid(change, state, reader),
+      ...((await reader.once(isRootTicket)) ? [] : rootOnly(change, state)),
+      ...(await Promise.all(disks.map((disk) => storageRefusals(disk, state, context)))).flat(),
+      ...(await referenceRefusals(change, state, context)),
+    ]
+    // One reason for each key is enough.
+    const refusals = found.filter(({key}, index) => found.findIndex((other) => other.key === key) === index)
+    const {guests} = yield* reader.once(guestIndex)
+    const name = change.keys.includes(nameKey(guest.type)) ? textOf(change.settings[nameKey(guest.type)]) : ''
+    return ok({
+      refusals: [...refusals, ...bootRefusals(change, state, refusals)],
+      warnings: [
+        ...disks.flatMap((disk) => diskWarnings(disk, state)),
+        ...(name === ''
+          ? []
+          : nameWarnings(
+              name,
+              guests.filter(({vmid}) => vmid !== guest.vmid),
+            )),
+        ...sideEffects(change, state),
+      ],
+      irreversible: [
+        ...disks.flatMap(({growTo, key}) => (growTo === undefined ? [] : `${key} cannot shrink again`)),
+        ...disks.flatMap(({isMove, key}) => (isMove ? `${key} is not moved back` : [])),
+        ...(change.keys.includes('template') ? ['the guest stays a template'] : []),
+      ],
+    })
+  })
+}
+
+/** True for root@pam with a password. Not even the tokens of root@pam may change the settings that are reserved for it. */
+export async function isRootTicket({pve}: ClusterReader): Promise<boolean> {
+  const {login} = await pve.connection.session()
+  return login?.kind === 'password' && login.name === 'root@pam'
+}
+
+function impossible({keys, settings: after}: Change, {guest, settings: before}: GuestState): Refusal[] {
+  const isProtected = before['protection'] === '1' && after['protection'] === '1'
+  const megabytes = (key: string, unset: number) =>
+    Number(parsePropertyString(textOf(after[key]), {defaultKey: 'current'}).get('current') ?? unset)
+  return keys.flatMap((key): Refusal[] => {
+    const refuse = (message: string, hint: string) => [{key, failure: failure('refused', message, {hint})}]
+    const isRemoved = after[key] === undefined
+    if (key === 'unprivileged')
+      return refuse('cannot be changed', 'Restore a backup of the container with the other setting')
+    if (key === 'lxc')
+      return refuse('cannot be changed through the API', `Edit /etc/pve/lxc/${guest.vmid}.conf on node ${guest.node}`)
+    if (key === 'template' && after[key] !== '1')
+      return refuse('a template cannot become a guest again', 'Create a full clone of it instead')
+    if (guest.type === 'lxc' && isRemoved && /^(?:hostname|memory|rootfs)$/.test(key))
+      return refuse('cannot be removed from a container', 'Write a value, or leave out the key')
+    if (isProtected && isSlot(guest.type, key) && (isRemoved || (guest.type === 'lxc' && !isOnlyResized(key))))
+      return refuse('cannot be changed while the guest is protected', 'Set protection: false')
+    if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512))
+      return refuse('leaves less memory than the minimum for ballooning', 'Lower balloon, or raise memory')
+    return []
+  })
+
+  function isOnlyResized(key: string): boolean {
+    const {keepsData, present, wanted} = diskChange(key, before, after)
+    const options = (parts: Iterable<[string, string]> = []) =>
+      String([...parts].filter(([name]) => name !== 'size').sort())
+    return keepsData && options(present?.parts) === options(wanted?.parts)
+  }
+}
+
+function invalid({keys, settings}: Change, state: GuestState, {api}: ClusterReader): Refusal[] {
+  const sent = configKeys(keys).filter((key) => settings[key] !== undefined)
+  const parameters = Object.fromEntries(sent.map((key) => [key, valueToSend(key, settings, state)]))
+  return api
+    .errors({method: 'put', path: `${guestPath(state.guest)}/config`, parameters})
+    .map(([key, reason]) => ({key, failure: failure('invalid-parameter', reason)}))
+}
+
+function rootOnly({keys, settings}: Change, state: GuestState): Refusal[] {
+  const {node, type, vmid} = state.guest
+  return keys
+    .filter((key) => needsRoot(type, key, state.settings, settings))
+    .map((key) => {
+      const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
+      const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
+      return {key, failure: failure('permission', 'only root@pam may change this, and not with a token', {hint})}
+    })
+}
+
+async function storageRefusals(
+  disk: DiskChange,
+  {guest}: GuestState,
+  {changes, reader}: PlanContext,
+): Promise<Refusal[]> {
+  const {growTo, key, present, wanted} = disk
+  const isNew = wanted?.source === 'request' || (wanted?.source === 'cloudinit' && wanted.storage !== present?.storage)
+  const {format = 'raw', sizeBytes = 0, storage} = wanted ?? {}
+  if (storage === undefined || (!isNew && growTo === undefined)) return []
+  if (changes.some(({id, kind}) => kind === 'storage' && id === storage)) return []
+  const checked = await reader.pve.service(StorageCheck).require({
+    node: guest.node,
+    storage,
+    ...(isNew && {content: guest.type === 'qemu' ? 'images' : 'rootdir'}),
+    bytes: hasFixedSize(key) ? 0 : sizeBytes - (isNew ? 0 : (present?.sizeBytes ?? 0)),
+    overcommit: true,
+  })
+  if (checked.isErr()) return [{key, failure: checked.error}]
+  if (wanted?.source !== 'request' || format === 'raw' || !RAW_ONLY.test(checked.value.type)) return []
+  return [{key, failure: failure('invalid-parameter', `${storage} has no ${format} disks`, {hint: 'Remove format'})}]
+}
+
+async function referenceRefusals(
+  {keys, settings}: Change,
+  {guest}: GuestState,
+  context: PlanContext,
+): Promise<Refusal[]> {
+  const {pve} = context.reader
+  const refusals: Refusal[] = []
+  const pool = textOf(settings['pool'])
+  const isPlanned = context.changes.some(({action, id, kind}) => action === 'create' && kind === 'pool' && id === pool)
+  if (keys.includes('pool') && pool !== '' && !isPlanned) {
+    const checked = await pve.repository(PoolRepository).check(pool)
+    if (checked.isErr()) refusals.push({key: 'pool', failure: checked.error})
+  }
+
+  if (keys.includes('template')) {
+    const planned = await pve.service(TemplateService).plan(guest)
+    if (planned.isErr()) refusals.push({key: 'template', failure: planned.error})
+  }
+
+  return refusals
+}
+
+/** Proxmox VE removes a deleted device from the boot order, so a file that still lists it could never be reached. */
+function bootRefusals({desired, keys, settings}: Change, state: GuestState, others: readonly Refusal[]): Refusal[] {
+  if (desired.patch(state.settings)['boot'] === undefined) return []
+  const kept = others.map(({closest, key = ''}) => [key, closest ?? state.settings[key] ?? null] as const)
+  const after: Settings = applyPatch(settings, Object.fromEntries(kept))
+  const devices = parsePropertyString(textOf(after['boot'])).get('order')?.split(';') ?? []
+  const missing = devices.filter((key) => after[key] === undefined && (keys.includes('boot') || keys.includes(key)))
+  if (missing.length === 0) return []
+  const rest = devices.filter((key) => !missing.includes(key))
+  const cause = failure('invalid-parameter', `lists ${missing.join(' and ')}, which the VM will not have`, {
+    hint: 'Remove it from the boot order',
+  })
+  return [{key: 'boot', failure: cause, ...(rest.length > 0 && {closest: `order=${rest.join(';')}`})}]
+}
+
+function sideEffects({keys, secrets, settings}: Change, {guest, settings: before}: GuestState): string[] {
+  if (guest.type === 'lxc') return secrets.length === 0 ? [] : ['the password of a container only counts at creation']
+  const warnings: string[] = []
+  const changesData = secrets.length > 0 || keys.some(isCloudInitKey)
+  // The instance ID is a hash of the user and network data, which contain the name and the MAC addresses (qemu-server, Cloudinit.pm).
+  const macIn = (all: Settings, key: string) => parseNet(all[key]).get('macaddr')
+  const hasNewMac = (key: string) =>
+    isNetKey(key) &&
+    settings[key.replace('net', 'ipconfig')] !== undefined &&
+    macIn(before, key) !== macIn(settings, key)
+  const changesId = changesData || keys.includes('name') || keys.some(hasNewMac)
+  if (cloudInitDrive(settings) === undefined) {
+    if (changesData) warnings.push('the VM has no cloud-init drive, so its cloud-init settings have no effect')
+  } else if (changesId && !guest.template)
+    warnings.push('cloud-init will run again at the next start, and create new SSH host keys')
+  if (keys.includes('bios') && settings['bios'] === 'ovmf' && settings['efidisk0'] === undefined)
+    warnings.push('without disks.efidisk0, the VM loses its UEFI settings at every stop')
+  return warnings
+}

@@ -1,0 +1,140 @@
+import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+
+import {failAsync, type Failure} from '../../../domain/failure.js'
+import type {Unfinished} from '../../../domain/guest-config/origin.js'
+import {vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
+import {isOn} from '../../../domain/resource/fields.js'
+import type {Change} from '../../../domain/resource/resource.js'
+import {Secret} from '../../../domain/text/secret.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {ContainerCreateService, VmCreateService} from '../../clone/create.js'
+import {GuestCloneMaker} from '../../clone/from-template.js'
+import type {GuestCreatePlan, GuestCreateService} from '../../create/create.js'
+import {ExistingGuests, type Expected} from '../../create/existing.js'
+import {VmidPicker} from '../../create/free-vmid.js'
+import type {GuestPreview} from '../../create/report.js'
+import type {GuestCreateRequest} from '../../create/request.js'
+import {Inventory} from '../../lookup/inventory.js'
+import type {PlanContext, WriteContext} from '../kind.js'
+import {withContainerDevices, withVmDevices} from './request.js'
+
+/** The request for a guest, bound to the service for its type. */
+interface Order {
+  readonly request: GuestCreateRequest
+  readonly expected: Expected
+  plan(): ResultAsync<GuestCreatePlan, Failure>
+}
+
+/** Failures that can end when another resource of the run exists. */
+const MISSING = new Set<Failure['kind']>(['no-capacity', 'not-found', 'refused'])
+
+/**
+ * Checks the creation of a guest from a template, an image or another source.
+ * @returns undefined if the checks need a resource that the same run creates first
+ */
+export function previewFromSource(
+  change: Change,
+  context: PlanContext,
+): ResultAsync<GuestPreview | undefined, Failure> {
+  // Secrets are not read for a plan, but a password gives a VM a cloud-init drive.
+  const password = change.desired.secrets.length === 0 ? undefined : new Secret('not read yet')
+  return orderOf(change, password, context).andThen(({plan, request}) =>
+    plan()
+      .map(({preview}) => preview)
+      .orElse((cause) => (waitsForOthers(cause, [request, change.settings], context) ? ok(undefined) : err(cause))),
+  )
+}
+
+/**
+ * Creates a guest as `vm create` or `lxc create` does, but leaves it stopped and marked as unfinished.
+ * @returns its VMID
+ */
+export function createFromSource(change: Change, context: WriteContext): ResultAsync<number, Failure> {
+  return orderOf(change, passwordOf(change, context), context)
+    .andThen((order) => order.plan())
+    .andThen((plan) => plan.apply(context.wait))
+    .map(({vmid}) => vmid)
+}
+
+/** Repeats the steps of `createFromSource` that follow its first request. */
+export function resumeFromSource(
+  guest: Guest,
+  mark: Unfinished,
+  change: Change,
+  context: WriteContext,
+): ResultAsync<unknown, Failure> {
+  const existing = context.reader.pve.service(ExistingGuests)
+  return orderOf(change, passwordOf(change, context), context)
+    .andThen(({expected}) => existing.resume(guest, mark, {...expected, settings: undefined}))
+    .andThen((plan) => plan.apply(context.wait))
+}
+
+/** New services, because those of the plan remember the bridges of that time and the VMIDs that they have suggested. */
+export function creationServices({described = [], reader}: PlanContext): Pve {
+  const pve = reader.pve.fresh()
+  // This includes guests with `absent: true`, whose files would otherwise refer to the new guest.
+  const vmids = described.flatMap(({id, kind}) => (kind === 'vm' || kind === 'lxc' ? (vmidIn(id) ?? []) : []))
+  pve.service(VmidPicker).reserve(vmids)
+  return pve
+}
+
+/**
+ * True if a check has failed because something is missing, and the same run creates or changes something that the guest needs.
+ * @param needs data that contains the names of those things
+ */
+export function waitsForOthers(cause: Failure, needs: unknown, {changes}: PlanContext): boolean {
+  const words = new Set(JSON.stringify(needs).split(/[^\w./-]+/))
+  const isNeeded = ({action, desired: {document}, id, kind}: Change): boolean => {
+    if (action === 'delete') return false
+    // A storage can be used without being named.
+    if (kind === 'storage') return true
+    if ((kind === 'vm' || kind === 'lxc') && !isOn(document['isTemplate'])) return false
+    return words.has(id) || words.has(String(document['name']))
+  }
+  // A container template that does not exist yet is taken for a template file, which has no linked clones.
+  const isMissing = MISSING.has(cause.kind) || cause.details?.['field'] === 'linked'
+  return isMissing && changes.some(isNeeded)
+}
+
+export const typeOf = ({kind}: Change): GuestType => (kind === 'vm' ? 'qemu' : 'lxc')
+
+/** The secret of a guest that is created or finished. */
+export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | undefined {
+  const [password] = Object.values(secretsOf({...change, secrets: change.desired.secrets}))
+  return password === undefined ? undefined : new Secret(password)
+}
+
+function orderOf({desired}: Change, password: Secret | undefined, context: PlanContext): ResultAsync<Order, Failure> {
+  const pve = creationServices(context)
+  const bind = <R extends GuestCreateRequest>(service: GuestCreateService<R>, built: R): Order => {
+    const request = {...built, handover: {set: context.set}, becomesTemplate: isOn(desired.document['isTemplate'])}
+    return {
+      request,
+      expected: service.expected(request),
+      plan: () =>
+        service
+          .plan([{request}])
+          .andThen(([plan]) => (plan === undefined ? failAsync('unexpected', 'no guest was planned') : okAsync(plan)))
+          .orElse((cause) => errAsync(withoutFlags(cause))),
+    }
+  }
+
+  return safeTry(async function* () {
+    const request = yield* (
+      context.guestRequest?.(desired, password) ??
+      failAsync('usage', 'guests cannot be created from a template or an image here')
+    )
+    if ('hardware' in request)
+      return withVmDevices(request, desired).map((all) => bind(pve.service(VmCreateService), all))
+    const service = pve.service(ContainerCreateService)
+    const resources = yield* pve.repository(Inventory).current({type: 'lxc'})
+    const isClone = service.preparation.creation.makerOf(request, resources) instanceof GuestCloneMaker
+    return withContainerDevices(request, desired, isClone).map((all) => bind(service, all))
+  })
+}
+
+/** The create commands suggest flags that `apply` does not have. */
+function withoutFlags(cause: Failure): Failure {
+  const hint = cause.hint?.replace(/,? or add --allow-duplicate$/, '')
+  return hint === undefined ? cause : {...cause, hint}
+}

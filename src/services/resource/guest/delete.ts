@@ -1,0 +1,160 @@
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import type {Backup} from '../../../domain/backup/backup.js'
+import {excludedDisks} from '../../../domain/backup/coverage.js'
+import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {doomedDisks} from '../../../domain/device/deletion.js'
+import {isCloudInitVolume} from '../../../domain/device/disks.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {topicOf, type Guest} from '../../../domain/guest.js'
+import {isSameGuest} from '../../../domain/guest/identity.js'
+import {keyOf, type Change} from '../../../domain/resource/resource.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {BackupInventoryService} from '../../backup/find.js'
+import {BackupOwnerService} from '../../backup/owner.js'
+import {DeleteService, type GuestJobs} from '../../guest/delete.js'
+import type {Assessment, PlanContext, WriteContext} from '../kind.js'
+import {readState} from './read.js'
+import {isUntouched} from './untouched.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+const MAX_BACKUP_AGE_MS = 24 * 3_600_000
+
+const jobsOf = ({pve}: ClusterReader) => pve.service(DeleteService).guestJobs()
+
+/** Checks the deletion of a guest. It is refused if the guest is protected, or if data without a recent backup would be lost. */
+export function assessDeletion(guest: Guest, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  const {reader} = context
+  return safeTry(async function* () {
+    const config = yield* reader.pve.repository(GuestRepository).config(guest)
+    yield* requireSameName(config, change, context)
+    const jobs = await reader.once(jobsOf)
+    const planned = await planDeletion(guest, jobs, reader.pve)
+    if (planned.isErr() && !isDeletedWithClones(planned.error, context)) return err(planned.error)
+    const backup = yield* requireBackup(guest, config, context)
+
+    const volumes = doomedDisks(guest, config).map(({volume}) => volume)
+    const {backupJobs = [], haState, replicationJobs = []} = planned.isOk() ? planned.value.preview : {}
+    const references = [
+      ...(haState === undefined ? [] : ['high availability']),
+      ...replicationJobs.map((id) => `replication job ${id}`),
+    ]
+    const jobNames = backupJobs.map((id) => `backup job ${id}`)
+    const warnings = [
+      ...(guest.status === 'stopped' ? [] : [`it is ${guest.status}, and will be stopped`]),
+      ...(references.length > 0
+        ? [`it will be removed from ${[...references, ...jobNames].join(', ')}`]
+        : jobNames.map((job) => `its VMID stays in ${job}`)),
+    ]
+    const disks = volumes.length === 0 ? '' : ` with ${volumes.join(', ')}`
+    const rescue = backup === undefined ? 'no backup was found' : `its newest backup is ${backup.volume}`
+    return ok({destructive: true, warnings, irreversible: [`the guest is deleted${disks}; ${rescue}`]})
+  })
+}
+
+/** Deletes a guest. The checks are repeated, because the VMID may belong to another guest by now. */
+export function deleteGuest(guest: Guest, change: Change, context: WriteContext): ResultAsync<void, Failure> {
+  const {changes, reader, wait} = context
+  return safeTry(async function* () {
+    const planned = changes.find((other) => keyOf(other) === keyOf(change))?.present?.settings ?? {}
+    const now = change.present?.settings ?? {}
+    if (JSON.stringify(planned) !== JSON.stringify(now) && !isSameGuest(guest.type, planned, now)) {
+      return fail('conflict', `VMID ${guest.vmid} belongs to another guest than in the plan`, {
+        hint: 'Run the command again to see the new plan',
+      })
+    }
+
+    yield* assessDeletion(guest, change, context)
+    const plan = yield* planDeletion(guest, await reader.once(jobsOf), reader.pve)
+    yield* plan.apply(wait)
+    return ok(undefined)
+  })
+}
+
+/**
+ * The newest backup that is verified to belong to a guest, and not to another one with its VMID.
+ * @returns undefined also if the storages cannot be listed
+ */
+export async function newestBackup(
+  pve: Pve,
+  {type, vmid}: Pick<Guest, 'type' | 'vmid'>,
+  config: Config,
+): Promise<Backup | undefined> {
+  const listed = await pve.service(BackupInventoryService).list({}, [{type, vmid}])
+  const backups = listed.isOk() ? listed.value.backups : []
+  return (await pve.service(BackupOwnerService).newest(type, ok(config), backups)).newest
+}
+
+/** Purging also edits backup jobs, so it is only used if Proxmox VE requires it. */
+function planDeletion(guest: Guest, jobs: GuestJobs, pve: Pve) {
+  const isReplicated = jobs.replications?.some(({vmids}) => vmids.includes(guest.vmid)) === true
+  const purge = isReplicated || guest.haState !== undefined
+  return pve.service(DeleteService).plan(guest, {stopFirst: true, purge, unreferencedDisks: false}, jobs)
+}
+
+/** A file with `absent: true` can stay in the set for years, and Proxmox VE gives its VMID to the next new guest. */
+function requireSameName(config: Config, {desired, id}: Change, {undoOf}: PlanContext) {
+  const expected = desired.document['name']
+  const name = config['name'] ?? config['hostname']
+  if (undoOf !== undefined || expected === undefined || String(expected) === String(name)) return ok(undefined)
+  return fail(
+    'conflict',
+    `VMID ${id} belongs to ${String(name ?? 'a guest without a name')}, not to ${String(expected)}`,
+    {
+      hint: `If ${String(expected)} is already deleted, remove it from the files. Otherwise correct the name`,
+    },
+  )
+}
+
+/** True if only linked clones prevent the deletion of a template, and the same run deletes them first. */
+function isDeletedWithClones({details}: Failure, {changes}: PlanContext): boolean {
+  const clones = details?.['linkedClones'] as readonly {readonly vmid: number}[] | undefined
+  const isDeleted = (vmid: number) =>
+    changes.some(({action, id, kind}) => action === 'delete' && ['lxc', 'vm'].includes(kind) && id === String(vmid))
+  return clones?.every(({vmid}) => isDeleted(vmid)) === true
+}
+
+function requireBackup(guest: Guest, config: Config, context: PlanContext): ResultAsync<Backup | undefined, Failure> {
+  const {allowNoBackup = false, reader, undoOf} = context
+  return safeTry(async function* () {
+    const backup = await newestBackup(reader.pve, guest, config)
+    const gap = yield* backupGap(guest, backup, reader)
+    if (gap === undefined || allowNoBackup) return ok(backup)
+    if (undoOf === undefined) {
+      const hint = `Back it up with "homelab proxmox backup run ${guest.vmid}", or add --allow-no-backup to delete it anyway`
+      return fail('refused', gap, {hint})
+    }
+
+    const hint = `To delete it anyway: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid}`
+    const refusal = failure('refused', `it may hold data, and ${gap}`, {hint})
+    return (yield* isUntouched(guest, config, undoOf, reader).mapErr(() => refusal)) ? ok(backup) : err(refusal)
+  })
+}
+
+/** Why a deletion could lose data; undefined if a recent backup contains all disks. */
+function backupGap(
+  guest: Guest,
+  backup: Backup | undefined,
+  reader: ClusterReader,
+): ResultAsync<string | undefined, Failure> {
+  return safeTry(async function* () {
+    if (backup === undefined) return ok('no backup of this guest was found')
+    if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS)
+      return ok(`its newest backup is older than 24 hours (${backup.time})`)
+
+    // Only the backup knows what it contains: a disk may have been added or included since.
+    const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))
+    const excluded = new Set(excludedDisks(guest.type, values).map(({key}) => key))
+    const saved = doomedDisks(guest, values).filter(({key = ''}) => !excluded.has(key) && !key.startsWith('unused'))
+    // A disk whose removal is pending is missing from the configuration.
+    const {config, running} = yield* readState(reader, guest)
+    const lost = [...doomedDisks(guest, config), ...doomedDisks(guest, running)]
+      .filter(({volume}) => !isCloudInitVolume(volume) && !saved.some((disk) => disk.volume === volume))
+      .map(({key}) => key)
+    return ok(lost.length === 0 ? undefined : `its newest backup does not contain ${[...new Set(lost)].join(', ')}`)
+  })
+}

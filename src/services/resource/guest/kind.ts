@@ -1,0 +1,72 @@
+import {guestNoun, parseTags, topicOf, type GuestType} from '../../../domain/guest.js'
+import {identityOf, isSameGuest} from '../../../domain/guest/identity.js'
+import {isOn} from '../../../domain/resource/fields.js'
+import {GUEST_FIREWALL} from '../../../domain/resource/firewall/format.js'
+import {mainDisk} from '../../../domain/resource/guest/disks.js'
+import {guestFields} from '../../../domain/resource/guest/fields.js'
+import {guestMistakes} from '../../../domain/resource/guest/mistakes.js'
+import {isDocument, type Desired, type Resource} from '../../../domain/resource/resource.js'
+import type {EntryRequest} from '../../../repositories/entry.js'
+import type {ResourceKind} from '../kind.js'
+import {assessUpdate} from './assess.js'
+import {withLifecycle} from './lifecycle.js'
+import {guestComparer, listGuests, readGuest} from './read.js'
+import {updateGuest} from './update.js'
+
+function guestKind(type: GuestType): ResourceKind {
+  return {
+    kind: topicOf(type),
+    noun: guestNoun(type),
+    folder: type === 'qemu' ? 'vms' : 'containers',
+    fields: guestFields(type),
+    required: [],
+    secrets: {password: type === 'qemu' ? 'cipassword' : 'password'},
+    idOf: ({name, vmid}) => String(vmid ?? name),
+    titleOf: ({name, vmid}) => (name && vmid ? `${String(name)} (${String(vmid)})` : String(vmid ?? name)),
+    fileName: ({name, vmid}) => String(name ?? vmid),
+    check: (document) => guestMistakes(type, document),
+    nested: GUEST_FIREWALL,
+    list: (reader) => listGuests(reader, type),
+    read: (reader, id, desired) => readGuest(reader, type, id, desired),
+    comparer: (reader) => guestComparer(reader, type),
+    assess: assessUpdate,
+    write: updateGuest,
+    touchedBy: (request) => touchedGuests(type, request),
+    replacesData: ({parameters, path}) =>
+      path.endsWith('/rollback') || (path.endsWith(`/${type}`) && isOn(parameters['force'])),
+    isReplaced: (recorded, present) => identityOf(type, recorded) !== '' && !isSameGuest(type, recorded, present),
+    notes: (desired, present) => notesAbout(type, desired, present),
+  }
+}
+
+export const VM_KIND = withLifecycle('qemu', guestKind('qemu'))
+export const CONTAINER_KIND = withLifecycle('lxc', guestKind('lxc'))
+
+/** What follows the VMID in the paths of the requests that change a guest's settings. */
+const CHANGING = /^(?:config|move_disk|move_volume|resize|snapshot\/[^/]+\/rollback|template|unlink)?$/
+
+function touchedGuests(type: GuestType, {parameters, path}: EntryRequest): string[] {
+  const named = (parameter: string) => parseTags(String(parameters[parameter] ?? ''))
+  if (/^\/pools(?:\/|$)/.test(path)) return named('vms')
+  const [match, vmid, action = ''] = new RegExp(`^/nodes/[^/]+/${type}(?:/(\\d+)(?:/(.*))?)?/?$`).exec(path) ?? []
+  if (match === undefined) return []
+  if (vmid === undefined) return named('vmid')
+  if (action === 'clone') return named('newid')
+  return CHANGING.test(action) ? [vmid, ...named('target-vmid')] : []
+}
+
+function notesAbout(type: GuestType, {document, isAbsent}: Desired, {identity, settings}: Resource): string[] {
+  if (isAbsent) return []
+  const {diskSize, node = 'auto'} = document
+  const notes = ['disks', 'rootfs', 'mounts', 'nets']
+    .filter((key) => document[key] !== undefined && !isDocument(document[key]))
+    .map(
+      (key) =>
+        `${key} was not compared, because this form only counts at creation. Write it as a map, as "export" does`,
+    )
+  if (node !== 'auto' && node !== identity['node'])
+    notes.push(`is on ${String(identity['node'])}, not on ${String(node)}; node only counts at creation`)
+  if (diskSize !== undefined && mainDisk(type, settings) === undefined)
+    notes.push('diskSize is not compared, because the boot disk is not known. Set the size under disks')
+  return notes
+}

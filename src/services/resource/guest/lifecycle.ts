@@ -1,0 +1,164 @@
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+
+import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
+import {readOrigin, type Unfinished} from '../../../domain/guest-config/origin.js'
+import type {GuestType} from '../../../domain/guest.js'
+import {isOn} from '../../../domain/resource/fields.js'
+import {
+  creationFields,
+  creationMistakes,
+  expandCount,
+  hasSource,
+} from '../../../domain/resource/guest/creation-fields.js'
+import type {Change, Desired, Resource} from '../../../domain/resource/resource.js'
+import type {Settings} from '../../../domain/resource/settings.js'
+import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {GuestFinishService} from '../../create/finish.js'
+import type {Assessment, PlanContext, ResourceKind, WriteContext} from '../kind.js'
+import {assessCreation, rawLinesWarning} from './assess-creation.js'
+import {createBlank, withoutAdditions} from './blank.js'
+import {createFromSource, resumeFromSource} from './create.js'
+import {assessDeletion, deleteGuest} from './delete.js'
+import {removeEmptyArchive} from './empty-archive.js'
+import {requireGuest} from './lookup.js'
+import {assessPower, restartGuest, setPower} from './power.js'
+import {readState} from './read.js'
+import {configureGuest} from './update.js'
+
+/** Adds creation, deletion and the power state to a kind that reads and updates guests. */
+export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind {
+  return {
+    ...kind,
+    fields: {...kind.fields, ...creationFields(type)},
+    check: (document) => [...(kind.check?.(document) ?? []), ...creationMistakes(document)],
+    expand: expandCount,
+    read: (reader, id, desired) =>
+      kind
+        .read(reader, id, desired)
+        .andThen((resource) => (resource ? withLifeState(resource, reader) : ok(undefined))),
+    unfinished: (desired, present, context) =>
+      present === undefined
+        ? okAsync(undefined)
+        : markOf(present.id, desired, context).map((mark) => mark && 'an earlier run has not finished its creation'),
+    assess: (change, context) => assess(kind, change, context),
+    write: (change, context) => write(kind, change, context),
+    // A template must exist before its clones, and outlive its linked clones.
+    rank: ({settings}) => (settings['template'] === '1' ? -1 : 0),
+    restart: ({id}, context) => requireGuest(context.reader, id).andThen((guest) => restartGuest(guest, context)),
+    belongsTo: (resource, set) => resource.set === set,
+  }
+}
+
+const fresh = (context: WriteContext): WriteContext => ({...context, reader: context.reader.fresh()})
+
+/** The reader has already seen the guest, so this sends no request. */
+function originOf(id: string, reader: ClusterReader) {
+  return requireGuest(reader, id)
+    .andThen((guest) => readState(reader, guest))
+    .map(({config, guest}) => ({guest, origin: readOrigin(config['description'], guest.vmid)}))
+}
+
+function withLifeState(resource: Resource, reader: ClusterReader): ResultAsync<Resource, Failure> {
+  return originOf(resource.id, reader).map(({guest, origin}) => ({
+    ...resource,
+    transient: {state: guest.status === 'stopped' ? 'stopped' : 'running'},
+    ...defined({set: origin?.set}),
+  }))
+}
+
+/** The mark of an unfinished guest that a document can finish. An export cannot finish a clone, because it lacks the source. */
+function markOf(id: string, desired: Desired, context: PlanContext): ResultAsync<Unfinished | undefined, Failure> {
+  if (desired.isAbsent || context.undoOf !== undefined) return okAsync(undefined)
+  return originOf(id, context.reader).map(({origin}) =>
+    (origin?.unfinished?.isBlank === true) === hasSource(desired.document) ? undefined : origin?.unfinished,
+  )
+}
+
+function assess(kind: ResourceKind, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  if (change.action === 'create') return assessCreation(change, context)
+  return safeTry(async function* () {
+    const guest = yield* requireGuest(context.reader, change.id)
+    if (change.action === 'delete') return assessDeletion(guest, change, context)
+
+    // Raw lines that a new container could not get must not stop the run that continues an interrupted one.
+    const isNew = change.isUnfinished === true || context.emptyDisks === true
+    const lacksRawLines = isNew && change.keys.includes('lxc') && change.present?.settings['lxc'] === undefined
+    const keys = change.keys.filter((key) => key !== 'state' && (key !== 'lxc' || !lacksRawLines))
+    const isUpdate = keys.length + change.secrets.length > 0 || change.isUnfinished === true
+    const update: Assessment = isUpdate ? yield* kind.assess({...change, keys}, context) : {}
+    const {refusals = [], warnings = []} = assessPower(guest, change)
+    return ok({
+      ...update,
+      refusals: [...(update.refusals ?? []), ...refusals],
+      warnings: [
+        ...(update.warnings ?? []),
+        ...warnings,
+        ...(lacksRawLines ? [rawLinesWarning(change, guest.node)] : []),
+      ],
+    })
+  })
+}
+
+function write(kind: ResourceKind, change: Change, context: WriteContext): ResultAsync<void, Failure> {
+  if (change.action === 'create') return create(change, context)
+  return safeTry(async function* () {
+    const guest = yield* requireGuest(context.reader, change.id)
+    if (change.action === 'delete') return deleteGuest(guest, change, context)
+
+    const mark = yield* markOf(change.id, change.desired, context)
+    if (mark !== undefined) {
+      // The conversion to a template comes after all steps of the create command.
+      if (mark.isBlank !== true && !guest.template) yield* resumeFromSource(guest, mark, change, context)
+      return complete(change.id, change.desired, context)
+    }
+
+    const state = change.keys.includes('state') ? change.settings['state'] : undefined
+    // A guest that is stopped first takes all changes at once.
+    if (state === 'stopped') yield* setPower('shutdown', guest, context)
+    if (change.secrets.length > 0 || change.keys.some((key) => key !== 'state' && key !== 'lxc')) {
+      const desired = {...change.desired, patch: (present: Settings) => writable(change.desired, present)}
+      yield* kind.write({...change, desired}, state === 'stopped' ? fresh(context) : context)
+    }
+
+    if (state === 'running') yield* setPower('start', guest, context)
+    return ok(undefined)
+  })
+}
+
+function create(change: Change, context: WriteContext): ResultAsync<void, Failure> {
+  const {desired} = change
+  return safeTry(async function* () {
+    const vmid = yield* hasSource(desired.document) ? createFromSource(change, context) : createBlank(change, context)
+    const completed = await complete(String(vmid), desired, context)
+    if (completed.isOk() || !isOn(desired.document['rmOnFailure'])) return completed
+
+    const {pve} = context.reader
+    const guest = yield* requireGuest(context.reader.fresh(), String(vmid)).mapErr(() => completed.error)
+    const broken = {at: 'configure' as const, done: ['create'], cause: completed.error}
+    return err(await pve.service(GuestFinishService).undo({...guest, name: guest.name ?? ''}, broken, context.wait))
+  })
+}
+
+/** Gives a new guest all its settings, starts it if that is wanted, and removes the mark last. Every step can be repeated. */
+function complete(id: string, desired: Desired, earlier: WriteContext): ResultAsync<void, Failure> {
+  const context = fresh(earlier)
+  const {reader, wait} = context
+  const {start, state} = desired.document
+  const isBlank = !hasSource(desired.document)
+  return safeTry(async function* () {
+    const guest = yield* requireGuest(reader, id)
+    if (isBlank && guest.type === 'lxc') yield* removeEmptyArchive(reader.pve, guest.node, wait)
+    const exact = isBlank ? withoutAdditions(guest.type, desired) : {}
+    yield* configureGuest(guest, {patch: (present) => ({...writable(desired, present), ...exact})}, context)
+    if (isOn(start) || state === 'running') yield* setPower('start', guest, context)
+    if (state === 'stopped' && guest.status !== 'stopped') yield* setPower('shutdown', guest, context)
+    return reader.pve.service(GuestFinishService).removeMark(guest, {warn: (text) => wait.onWarning?.(text)})
+  })
+}
+
+/** The patch without the raw `lxc.*` lines, which the API cannot write. */
+function writable(desired: Desired, present: Settings) {
+  const {lxc: _lines, ...patch} = desired.patch(present)
+  return patch
+}

@@ -1,0 +1,109 @@
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import {defined} from '../../../domain/defined.js'
+import {dictionary} from '../../../domain/dictionary.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {isSecretKey} from '../../../domain/guest-config/keys.js'
+import {withoutOrigin} from '../../../domain/guest-config/origin.js'
+import {guestLabel, topicOf, type Guest, type GuestType} from '../../../domain/guest.js'
+import {byName} from '../../../domain/resource/format.js'
+import {normalized} from '../../../domain/resource/guest/canonical.js'
+import type {GuestState} from '../../../domain/resource/guest/disk-changes.js'
+import {isGenerated} from '../../../domain/resource/guest/mistakes.js'
+import {textOf} from '../../../domain/resource/guest/values.js'
+import type {Desired, Resource} from '../../../domain/resource/resource.js'
+import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'
+import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import type {Comparer, Listing} from '../kind.js'
+import {findGuest, guestIndex} from './lookup.js'
+
+export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`
+
+/** Reads the configuration with one request, and the pending changes of a running guest with a second one. */
+export function readState(reader: ClusterReader, guest: Guest): ResultAsync<GuestState, Failure> {
+  return safeTry(async function* () {
+    const {lxc, ...answer} = yield* reader.object(`${guestPath(guest)}/config`)
+    // A stopped guest applies leftover pending values before it starts.
+    const rows = guest.status === 'stopped' ? [] : yield* reader.rows(`${guestPath(guest)}/pending`)
+    const waiting = rows.filter((row) => row['pending'] !== undefined || Number(row['delete']) > 0)
+    const lines = Array.isArray(lxc) ? lxc.map((pair) => [pair].flat().join(': ').trimEnd()) : []
+    const config = settingsFrom({...answer, lxc: lines}, () => true)
+    const inEffect = waiting.map(({key, value}) => [String(key), value === undefined ? null : String(value)] as const)
+    const described = {
+      // Without this key, a container is privileged. New containers have the opposite default.
+      ...(guest.type === 'lxc' && {unprivileged: '0'}),
+      ...config,
+      description: withoutOrigin(config['description']),
+      pool: guest.pool,
+    }
+    // A single space is how Proxmox VE stores an empty boot order or an empty list of tags.
+    const isSetting = (key: string) => !isGenerated(key) && !isSecretKey(key) && config[key] !== ' '
+    return ok({
+      guest,
+      config,
+      settings: settingsFrom(described, isSetting),
+      pending: inEffect
+        .map(([key]) => key)
+        .filter((key) => !isGenerated(key))
+        .sort(byName),
+      running: applyPatch(config, Object.fromEntries(inEffect)),
+    })
+  })
+}
+
+export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<Listing, Failure> {
+  return reader.once(guestIndex).map(async ({guests}) => {
+    const visible = await reader.requireAudit('/vms', ['VM.Audit'], true)
+    const ids = guests.filter((guest) => guest.type === type).map(({vmid}) => String(vmid))
+    return {ids, gaps: visible.isErr() ? [visible.error] : []}
+  })
+}
+
+/** @returns `vmid-conflict` if a document names the VMID of a guest of the other type */
+export function readGuest(
+  reader: ClusterReader,
+  type: GuestType,
+  id: string,
+  desired?: Desired,
+): ResultAsync<Resource | undefined, Failure> {
+  return safeTry(async function* () {
+    const guest = yield* findGuest(reader, id, type)
+    if (guest === undefined || (guest.type !== type && desired === undefined)) return ok(undefined)
+    if (guest.type !== type) {
+      return fail('vmid-conflict', `VMID ${guest.vmid} belongs to ${guestLabel(guest)}`, {
+        hint: `Use another vmid, or write kind: ${topicOf(guest.type)}`,
+      })
+    }
+
+    const {config, pending, settings} = yield* readState(reader, guest)
+    const pool = desired?.patch(settings)['pool']
+    // The list of guests omits a pool that the login may not see.
+    if (pool !== undefined && guest.pool === undefined)
+      yield* reader.requireAudit(pool === null ? '/pool' : `/pool/${textOf(pool)}`, ['Pool.Audit'])
+    const {node, vmid} = guest
+    const name = textOf(settings[type === 'qemu' ? 'name' : 'hostname']) || undefined
+    return ok({
+      kind: topicOf(type),
+      id: String(vmid),
+      identity: defined({name, vmid, node}),
+      settings,
+      pending,
+      secrets: Object.keys(config).filter(isSecretKey),
+      ...defined({title: name && `${name} (${vmid})`, digest: textOf(config['digest']) || undefined}),
+    })
+  })
+}
+
+export function guestComparer(reader: ClusterReader, type: GuestType): ResultAsync<Comparer, Failure> {
+  const parameters = reader.api.parameters(`PUT /nodes/{node}/${type}/{vmid}/config`)
+  return (
+    reader
+      .object('/cluster/options')
+      // Before release 7.3, which introduced tag styles, reading the options needs a privilege.
+      .orElse((cause) => (cause.kind === 'permission' ? ok(dictionary({})) : err(cause)))
+      .map((options): Comparer => {
+        const tagStyle = textOf(settingsFrom(options, (key) => key === 'tag-style')['tag-style'])
+        return (key, value) => parameters.canonical(key, normalized(type, key, value, tagStyle))
+      })
+  )
+}

@@ -1,0 +1,167 @@
+import type {Result, ResultAsync} from 'neverthrow'
+
+import type {Failure} from '../../domain/failure.js'
+import type {Format} from '../../domain/resource/format.js'
+import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
+import type {Change, Desired, Resource, ResourceId, SecretReference} from '../../domain/resource/resource.js'
+import type {Settings, Value} from '../../domain/resource/settings.js'
+import type {Secret} from '../../domain/text/secret.js'
+import type {EntryRequest} from '../../repositories/entry.js'
+import type {ClusterReader} from '../../repositories/resource/reader.js'
+import type {ContainerCreateRequest, VmCreateRequest} from '../create/request.js'
+import type {ApplyOptions} from '../operation/plan.js'
+
+/** Everything about one kind of resource: its file format, and how to read and change it. */
+export interface ResourceKind extends Format {
+  /** What pending settings wait for. Default: `restart`. */
+  readonly pendingUntil?: 'reload' | 'restart'
+  /** Lists the resources. A kind that the release does not have is empty. */
+  list(reader: ClusterReader): ResultAsync<Listing, Failure>
+  /**
+   * Reads one resource.
+   * @param id a guest can also be named, and is returned with its VMID as the ID
+   * @param desired allows to skip requests for settings that it does not name. Without it, everything is read
+   * @returns undefined only if it is certain that the resource does not exist. A failure makes it unknown
+   */
+  read(reader: ClusterReader, id: string, desired?: Desired): ResultAsync<Resource | undefined, Failure>
+  /** Returns a function that gives the same text for all spellings of a value. An undefined value stands for the default. */
+  comparer(reader: ClusterReader): ResultAsync<Comparer, Failure>
+  /** Checks a change with GET requests only. It must refuse whatever the server would, as far as that can be known. */
+  assess(change: Change, context: PlanContext): ResultAsync<Assessment, Failure>
+  /**
+   * Makes a change, which was computed from a fresh read just before. If the run is interrupted after any request, another run
+   * must reach the same state. After `create`, the engine updates the settings that still differ.
+   */
+  write(change: Change, context: WriteContext): ResultAsync<void, Failure>
+  /** The resources that a write request can change, also as a side effect. The history reads them before and afterwards. */
+  touchedBy(request: EntryRequest): 'all' | readonly string[]
+  /** True if a request overwrites the data of the resources that it touches, which no undo brings back. */
+  replacesData?(request: EntryRequest): boolean
+  /** True if the ID of a recorded resource now belongs to another one, which an undo must leave alone. */
+  isReplaced?(recorded: Settings, present: Settings): boolean
+  /** Describes what an interrupted run has left undone, even if no setting differs. */
+  unfinished?(
+    desired: Desired,
+    present: Resource | undefined,
+    context: PlanContext,
+  ): ResultAsync<string | undefined, Failure>
+  /** Facts that are worth a line but are no difference, such as a guest that has moved to another node. */
+  notes?(desired: Desired, present: Resource): string[]
+  /** The resources that these settings name. The engine checks that they exist after the run. */
+  references?(id: string, settings: Settings): Reference[]
+  /** True if a secret of an existing resource is never replaced, not even with `sendSecrets`. */
+  keepsSecret?(key: string, present: Resource): boolean
+  /** Lower ranks are created first and deleted last. Resources of equal rank are sorted by ID. */
+  rank?(change: Change): number
+  /** Puts the pending settings into effect, and waits until the resource is running again. */
+  restart?(resource: Resource, context: WriteContext): ResultAsync<void, Failure>
+  /** True if the set of files with this name has created the resource. Kinds without this method are never pruned. */
+  belongsTo?(resource: Resource, set: string): boolean
+}
+
+export type Comparer = (key: string, value: Value | undefined) => string
+
+/** A resource that another one names. The kind `guest` stands for a VM or a container. */
+export interface Reference extends ResourceId {
+  /** The API key that names it. */
+  readonly key?: string
+  /** True if Proxmox VE accepts a missing target, so that it is only worth a warning. */
+  readonly isLoose?: boolean
+}
+
+export interface Listing {
+  readonly ids: readonly string[]
+  /** Why the list may be incomplete, such as a missing privilege or an offline node. */
+  readonly gaps: readonly Gap[]
+}
+
+export interface Gap extends Failure {
+  /** Set if only IDs with this start can be missing, such as `pve3/`. */
+  readonly idPrefix?: string
+}
+
+/** A reason not to make a change. `apply` then changes nothing at all, whereas `undo` skips only the refused part. */
+export interface Refusal {
+  /** Use `invalid-parameter` for a mistake in the file. The message need not name the resource. */
+  readonly failure: Failure
+  /** The API key that cannot be changed. Absent if the whole change is refused. */
+  readonly key?: string
+  /** The value closest to the wanted one that is possible. Default: the present value. */
+  readonly closest?: Value
+}
+
+export interface Assessment {
+  readonly refusals?: readonly Refusal[]
+  /** How the change is made, if that is not obvious. */
+  readonly notes?: readonly string[]
+  /** Side effects that the user should know, as sentences without the name of the resource. */
+  readonly warnings?: readonly string[]
+  /** The parts of the change that `undo` cannot revert. */
+  readonly irreversible?: readonly string[]
+  /** True if data is lost. */
+  readonly destructive?: boolean
+  /** True if the change can block access to the nodes. */
+  readonly canLockOut?: boolean
+}
+
+/** The user's choices, and access to the things outside the cluster. */
+export interface ApplySettings {
+  /** Name of the set of files. Guests that it creates are marked with it. */
+  readonly set?: string
+  /** Delete the guests that `set` has created and that are no longer described. */
+  readonly prune?: boolean
+  /** Delete guests even without a recent backup. */
+  readonly allowNoBackup?: boolean
+  /** Create guests that have no source with empty disks. */
+  readonly emptyDisks?: boolean
+  /** Restart the guests that have pending changes. */
+  readonly restart?: boolean
+  /** Also send the secrets of resources that already exist. */
+  readonly sendSecrets?: boolean
+  /** Present when a recorded change is reverted: its start, in ms since 1970. */
+  readonly undoOf?: number
+  /** With `undoOf`: also leave out the parts that would be possible later, because a lock-out cannot wait. */
+  readonly isUrgent?: boolean
+  /** Remembers across runs which network changes this machine has staged and not applied yet. */
+  readonly staged?: StagedRecords
+  /** Called for every secret before the first write, and never for a preview. */
+  readSecret?(reference: SecretReference, desired: Desired): PromiseLike<Result<Secret, Failure>>
+  /** Builds the request of `vm create` or `lxc create` for a guest with a source, with the user's defaults and classes. */
+  guestRequest?(desired: Desired, password?: Secret): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure>
+  /** Stores a secret that the server shows only once, and tells the user where it is. */
+  keepSecret?(name: string, secret: Secret): Result<void, Failure>
+  /** Runs changes that can block access to the nodes, and reverts them unless the user confirms that access still works. */
+  readonly guard?: (changes: readonly Change[], run: () => ResultAsync<void, Failure>) => ResultAsync<void, Failure>
+}
+
+export interface PlanContext extends ApplySettings {
+  readonly reader: ClusterReader
+  /** All changes of the plan, because one can create what another refers to. Empty while they are being computed. */
+  readonly changes: readonly Change[]
+  /** The desired state of the whole run, including the resources that do not change. */
+  readonly described?: readonly Desired[]
+}
+
+export interface WriteContext extends PlanContext {
+  readonly wait: ApplyOptions
+  /** The secrets of a change as parameters. */
+  secretsOf(change: Change): Readonly<Record<string, string>>
+}
+
+/** Kinds that are changed together. */
+export interface Stage {
+  readonly kinds: readonly ResourceKind[]
+  /**
+   * Makes all changes of the stage, including its deletions, for kinds whose changes take effect together.
+   * @param write reads the resource again, and makes what is left of the change
+   * @param recheck only reads it again, and returns what is left. It fails if someone else has changed the same settings
+   */
+  run?(
+    changes: readonly Change[],
+    context: WriteContext,
+    write: (change: Change) => ResultAsync<void, Failure>,
+    recheck: (change: Change, context: PlanContext) => ResultAsync<Change | undefined, Failure>,
+  ): ResultAsync<void, Failure>
+  /** True if the stage runs after all others, and after their deletions. */
+  readonly isLast?: boolean
+}

@@ -1,0 +1,79 @@
+import type {ResultAsync} from 'neverthrow'
+
+import type {Failure} from '../../domain/failure.js'
+import {byName} from '../../domain/resource/format.js'
+import type {Resource, ResourceId} from '../../domain/resource/resource.js'
+import {ApiDescription, ClusterReader} from '../../repositories/resource/reader.js'
+import {ReleaseGate} from '../access/release.js'
+import {Service} from '../service.js'
+import type {Gap, ResourceKind} from './kind.js'
+
+/** A resource, or a part of a kind, that could not be read. */
+export interface Unreadable {
+  readonly kind: string
+  /** Absent if resources may be missing from the list of the kind. */
+  readonly id?: string
+  readonly failure: Gap
+}
+
+export interface Reading {
+  readonly resources: readonly Resource[]
+  readonly unreadable: readonly Unreadable[]
+}
+
+/** Opens readers for one cluster. */
+export class Readers extends Service {
+  #api: ResultAsync<ApiDescription, Failure> | undefined
+
+  open(): ResultAsync<ClusterReader, Failure> {
+    this.#api ??= this.pve
+      .service(ReleaseGate)
+      .release()
+      .map((release) => new ApiDescription(release))
+    return this.#api.map((api) => new ClusterReader(this.pve, api))
+  }
+}
+
+/** As many as the connection has sockets. More would only wait in its queue, where their time limits already run. */
+const PARALLEL_READS = 8
+
+/** Like `Promise.all` over `items.map`, with a limit on the number of calls at the same time. */
+export async function inParallel<I, T>(items: readonly I[], read: (item: I) => PromiseLike<T>): Promise<T[]> {
+  const results: T[] = []
+  const waiting = items.entries()
+  const work = async (): Promise<void> => {
+    for (const [index, item] of waiting) results[index] = await read(item)
+  }
+  await Promise.all(Array.from({length: PARALLEL_READS}, work))
+  return results
+}
+
+/** Reads all resources of some kinds, sorted by kind and ID. */
+export async function readAll(
+  reader: ClusterReader,
+  kinds: readonly ResourceKind[],
+  isWanted: (id: ResourceId) => boolean = () => true,
+): Promise<Reading> {
+  const listings = await inParallel(kinds, async (kind) => {
+    const listing = await kind.list(reader)
+    return {kind, ...(listing.isOk() ? listing.value : {ids: [], gaps: [listing.error]})}
+  })
+  const wanted = listings.flatMap(({ids, kind}) =>
+    ids
+      .filter((id) => isWanted({kind: kind.kind, id}))
+      .sort(byName)
+      .map((id) => ({kind, id})),
+  )
+  const answers = await inParallel(wanted, async ({id, kind}) => ({
+    kind: kind.kind,
+    id,
+    answer: await kind.read(reader, id),
+  }))
+  return {
+    resources: answers.flatMap(({answer}) => answer.unwrapOr(undefined) ?? []),
+    unreadable: [
+      ...listings.flatMap(({gaps, kind: {kind}}) => gaps.map((failure) => ({kind, failure}))),
+      ...answers.flatMap(({answer, id, kind}) => (answer.isErr() ? [{kind, id, failure: answer.error}] : [])),
+    ],
+  }
+}

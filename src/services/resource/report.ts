@@ -1,0 +1,137 @@
+import {defined} from '../../domain/defined.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {creationDifferences, settingDifferences} from '../../domain/resource/differences.js'
+import {pathOf, toDocument} from '../../domain/resource/format.js'
+import {
+  stateOf,
+  type Change,
+  type Desired,
+  type Difference,
+  type Position,
+  type Resource,
+} from '../../domain/resource/resource.js'
+import type {Comparison} from './compare.js'
+import type {Assessment, Refusal} from './kind.js'
+import {kindOf} from './stages.js'
+
+/** A refusal with its position in the files. */
+export interface Problem extends Partial<Position> {
+  readonly code: Failure['kind']
+  /** Path in the document, e.g. `disks.scsi0`. */
+  readonly key?: string
+  readonly message: string
+  readonly hint?: string
+}
+
+/** What `diff` and `apply` say about one resource. Empty lists are absent. */
+export interface ResourceReport {
+  readonly kind: string
+  /** Absent if resources may be missing from the list of the kind. */
+  readonly id?: string
+  /** Kind and name for messages, e.g. `vm web (120)`. */
+  readonly title: string
+  readonly file?: string
+  /** `unknown`: the resource could not be read. `unmanaged`: no file describes it. */
+  readonly action: Change['action'] | 'none' | 'unknown' | 'unmanaged'
+  readonly differences?: readonly Difference[]
+  /** Settings that the files do not name. */
+  readonly unmanaged?: readonly Difference[]
+  /** Keys that are saved but not in effect yet, and what they wait for. */
+  readonly pending?: {readonly until: 'reload' | 'restart'; readonly keys: readonly string[]}
+  /** Secrets that will be sent, as the file refers to them. */
+  readonly secrets?: readonly string[]
+  /** Keys of secrets, which cannot be read back. */
+  readonly notCompared?: readonly string[]
+  readonly notes?: readonly string[]
+  readonly warnings?: readonly string[]
+  /** What `undo` cannot revert. */
+  readonly irreversible?: readonly string[]
+  readonly problems?: readonly Problem[]
+}
+
+const unlessEmpty = <T>(items: readonly T[] | undefined): readonly T[] | undefined =>
+  items?.length === 0 ? undefined : items
+
+export function titleOf({id, kind, title}: Pick<Resource, 'id' | 'kind' | 'title'>): string {
+  return kind === id ? kind : `${kind} ${title ?? id}`
+}
+
+/** @param showsUnmanaged also list the settings that the document does not name */
+export function reportOf(comparison: Comparison, assessment: Assessment = {}, showsUnmanaged = false): ResourceReport {
+  const {change, desired, present, unfinished} = comparison
+  const kind = kindOf(desired)
+  const before = stateOf(present)
+  const named = desired.patch(before)
+  const unnamed =
+    showsUnmanaged && !desired.isAbsent
+      ? Object.keys(present?.settings ?? {}).filter((key) => !Object.hasOwn(named, key))
+      : []
+  const sent = change?.secrets ?? []
+  const stays = (key: string) => !desired.isAbsent && change?.keys.includes(key) !== true
+  const pending = unlessEmpty(present?.pending?.filter(stays).map((key) => fileKeyOf(present, key)))
+  const notes = [unfinished ?? [], present === undefined ? [] : (kind.notes?.(desired, present) ?? [])].flat()
+  const sources = change?.action === 'create' ? creationDifferences(kind, desired.document) : []
+  return defined({
+    kind: desired.kind,
+    id: present?.id ?? desired.id,
+    title: titleOf(present ?? {...desired, title: kind.titleOf?.(desired.document) ?? desired.id}),
+    file: desired.locate?.([]).file,
+    action: change?.action ?? ('none' as const),
+    differences: unlessEmpty(change && [...sources, ...settingDifferences(kind, change.keys, before, change.settings)]),
+    unmanaged: unlessEmpty(settingDifferences(kind, unnamed, before, {})),
+    pending: pending && {until: kind.pendingUntil ?? 'restart', keys: [...new Set(pending)]},
+    secrets: unlessEmpty(sent.map(({field, reference}) => `${field}: ${[reference].flat().join(' ')}`)),
+    notCompared: unlessEmpty(
+      desired.secrets.filter((secret) => !desired.isAbsent && !sent.includes(secret)).map(({field}) => field),
+    ),
+    notes: unlessEmpty([...notes, ...(assessment.notes ?? [])]),
+    warnings: unlessEmpty(assessment.warnings),
+    irreversible: unlessEmpty(assessment.irreversible),
+    problems: unlessEmpty(assessment.refusals?.map((refusal) => problemOf(refusal, desired))),
+  })
+}
+
+/** The report for something that could not be read. */
+export function unknownReport(kind: string, id: string | undefined, cause: Failure, file?: string): ResourceReport {
+  const problem = defined({code: cause.kind, message: cause.message, hint: cause.hint})
+  const title = id === undefined ? `${kind} list` : titleOf({kind, id})
+  return defined({kind, id, title, file, action: 'unknown' as const, problems: [problem]})
+}
+
+/** The name of a setting in files: `onBoot` for `onboot`, `disks.scsi0` for `scsi0`. */
+export function fileKeyOf(resource: Pick<Resource, 'kind' | 'settings'>, key: string): string {
+  const value = resource.settings[key]
+  const [[field, converted] = []] = Object.entries(
+    value === undefined ? {} : toDocument(kindOf(resource), {[key]: value}),
+  )
+  if (field === undefined) return key
+  const [inner] =
+    typeof converted === 'object' && converted !== null && !Array.isArray(converted) ? Object.keys(converted) : []
+  return inner === undefined ? field : `${field}.${inner}`
+}
+
+/** Combines all refusals of a plan into one failure, or returns undefined if there are none. */
+export function refusalFailure(reports: readonly ResourceReport[]): Failure | undefined {
+  const refused = reports.filter(({action}) => action !== 'unknown')
+  const problems = refused.flatMap(({problems = [], title}) =>
+    problems.map((problem) => ({...problem, resource: title})),
+  )
+  const [first] = problems
+  if (first === undefined) return undefined
+  const lines = problems.map(({column = 1, file, key, line, message, resource}) => {
+    const position = file === undefined || line === undefined ? file : `${file}:${line}:${column}`
+    return [position, resource, key, message].filter((part) => part !== undefined).join(': ')
+  })
+  const code = problems.every((problem) => problem.code === first.code) ? first.code : 'refused'
+  const details = {problems}
+  if (problems.length === 1) return failure(code, lines.join(''), defined({hint: first.hint, details}))
+  const withHints = lines.map((line, index) =>
+    problems[index]?.hint === undefined ? line : `${line} (${problems[index].hint})`,
+  )
+  return failure(code, [`${problems.length} problems`, ...withHints].join('\n'), {hint: 'Nothing was changed', details})
+}
+
+function problemOf({failure: {hint, kind, message}, key}: Refusal, desired: Desired): Problem {
+  const path = key === undefined ? [] : pathOf(kindOf(desired), desired.document, key)
+  return defined({code: kind, ...desired.locate?.(path), key: path.length === 0 ? key : path.join('.'), message, hint})
+}

@@ -1,0 +1,183 @@
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+
+import {fail, leavesOpen, type Failure} from '../../domain/failure.js'
+import {keyOf, stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
+import type {Pve} from '../../repositories/pve.js'
+import {compare, type Comparison} from './compare.js'
+import type {ApplySettings, Assessment, PlanContext} from './kind.js'
+import {combined} from './kinds/checks.js'
+import {inParallel, readAll, Readers} from './read.js'
+import {assessReferences} from './references.js'
+import {fileKeyOf, titleOf, unknownReport, type ResourceReport} from './report.js'
+import {isNested, kindOf, KINDS} from './stages.js'
+
+/** A comparison with the assessment of its change. */
+export interface Checked extends Comparison {
+  readonly assessment?: Assessment
+}
+
+export interface Survey {
+  readonly context: PlanContext
+  readonly checked: readonly Checked[]
+  /** Reports about resources that have no comparison. */
+  readonly others: readonly ResourceReport[]
+}
+
+/**
+ * Compares the cluster with a desired state, and assesses every change. Sends only GET requests.
+ * @param showsUnmanaged also read the resources and settings that the desired state does not name
+ * @returns `usage` if two documents describe the same resource
+ */
+export function surveyCluster(
+  pve: Pve,
+  desired: readonly Desired[],
+  settings: ApplySettings,
+  showsUnmanaged: boolean,
+): ResultAsync<Survey, Failure> {
+  return safeTry(async function* () {
+    const reading = {...settings, reader: yield* pve.service(Readers).open(), changes: []}
+    const {comparisons, unknown} = await compareAll(desired, reading)
+    yield* requireDistinct(comparisons)
+    const rest = await surveyRest(comparisons, unknown, reading, showsUnmanaged)
+    const all = [...rest.comparisons, ...rest.pruned]
+    const context = {...reading, changes: all.flatMap(({change}) => change ?? []), described: desired}
+    const checked = await inParallel(all, (comparison) => assess(comparison, context))
+    const changes = checked.flatMap(({change}) => change ?? [])
+    return ok({context: {...context, changes}, checked, others: [...unknown, ...rest.reports]})
+  })
+}
+
+/** Compares resources in parallel. Those that cannot be read are returned as reports. */
+export async function compareAll(all: readonly Desired[], context: PlanContext) {
+  const results = await inParallel(all, async (desired) => ({desired, result: await compare(desired, context)}))
+  const comparisons: readonly Comparison[] = results.flatMap(({result}) => (result.isOk() ? [result.value] : []))
+  const unknown: readonly ResourceReport[] = results.flatMap(({desired, result}) =>
+    result.isErr() ? [unknownReport(desired.kind, desired.id, result.error, desired.locate?.([]).file)] : [],
+  )
+  return {comparisons, unknown}
+}
+
+/** Only the cluster knows that a name in one file and a VMID in another mean the same guest. */
+function requireDistinct(comparisons: readonly Comparison[]): Result<void, Failure> {
+  const seen = new Map<string, Desired>()
+  for (const {desired, present} of comparisons) {
+    const earlier = seen.get(keyOf(present ?? desired))
+    if (earlier !== undefined) {
+      const places = [earlier, desired].map(({locate}) => locate?.([])).map((at) => `${at?.file}:${at?.line}`)
+      return fail('usage', `${titleOf(present ?? desired)} is described twice: in ${places.join(' and in ')}`, {
+        hint: 'Remove one of them',
+      })
+    }
+
+    seen.set(keyOf(present ?? desired), desired)
+  }
+
+  return ok(undefined)
+}
+
+/** Reads the resources that no document describes, to prune or to report them. */
+async function surveyRest(
+  comparisons: readonly Comparison[],
+  unknown: readonly ResourceReport[],
+  context: PlanContext,
+  showsUnmanaged: boolean,
+) {
+  const prunable = context.prune === true ? KINDS.filter((kind) => kind.belongsTo !== undefined) : []
+  const {resources, unreadable} = await readAll(context.reader, showsUnmanaged ? KINDS : prunable)
+  const described = new Set([
+    ...comparisons.map(({desired, present}) => keyOf(present ?? desired)),
+    ...unknown.map(({id = '', kind}) => keyOf({kind, id})),
+  ])
+  const rest = resources.filter((resource) => !described.has(keyOf(resource)))
+  // A document that could not be matched to its guest may describe any of them.
+  const canPrune = !unknown.some((report) => prunable.includes(kindOf(report)))
+  const isPruned = (resource: Resource) =>
+    canPrune &&
+    prunable.includes(kindOf(resource)) &&
+    kindOf(resource).belongsTo?.(resource, context.set ?? '') === true
+  const unmanaged = showsUnmanaged ? rest.filter((resource) => !isPruned(resource) && !isEmptyPart(resource)) : []
+  const reports: ResourceReport[] = [
+    ...unreadable
+      .filter(({id = '', kind}) => !described.has(keyOf({kind, id})))
+      .map(({failure, id, kind}) => unknownReport(kind, id, failure)),
+    ...unmanaged.map((resource) => ({
+      kind: resource.kind,
+      id: resource.id,
+      title: titleOf(resource),
+      action: 'unmanaged' as const,
+    })),
+  ]
+  // A kind may have skipped the settings that a document does not name.
+  const complete = new Map(resources.map((resource) => [keyOf(resource), resource]))
+  const completed = comparisons.map((comparison) => ({
+    ...comparison,
+    present: comparison.present && (complete.get(keyOf(comparison.present)) ?? comparison.present),
+  }))
+  return {comparisons: completed, pruned: rest.filter(isPruned).map(deletionOf), reports}
+}
+
+function deletionOf(present: Resource): Comparison {
+  const {id, identity, kind, settings} = present
+  const desired: Desired = {kind, id, isAbsent: true, document: identity, patch: () => ({}), secrets: []}
+  return {desired, present, change: {kind, id, action: 'delete', desired, present, settings, keys: [], secrets: []}}
+}
+
+/** Assesses a change. If the checks cannot be made, the change is refused. */
+async function assess(comparison: Comparison, context: PlanContext): Promise<Checked> {
+  const {change} = comparison
+  if (change === undefined) return comparison
+  const assessed = await kindOf(change).assess(change, context)
+  const own = assessed.isOk() ? assessed.value : {refusals: [{failure: assessed.error}]}
+  const assessment = combined([own, await assessReferences(change, context)])
+  const {refusals = []} = assessment
+  // An undo that can succeed later must fail now. Otherwise its change would count as undone.
+  const mustWait = context.isUrgent !== true && refusals.some(({failure}) => isTemporary(failure))
+  if (context.undoOf !== undefined && refusals.length > 0 && !mustWait)
+    return withoutRefused(change, comparison, assessment, context)
+  const replaced =
+    change.action === 'update'
+      ? change.secrets.map(({field}) => `the secret replaced by ${field} cannot be restored`)
+      : []
+  return {...comparison, assessment: {...assessment, irreversible: [...(assessment.irreversible ?? []), ...replaced]}}
+}
+
+function isTemporary(cause: Failure): boolean {
+  return leavesOpen(cause) || ['conflict', 'locked', 'no-quorum', 'permission'].includes(cause.kind)
+}
+
+/** Reduces an undo to the parts that are possible, and names the others. */
+async function withoutRefused(
+  change: Change,
+  {desired, present}: Comparison,
+  {refusals = []}: Assessment,
+  context: PlanContext,
+): Promise<Checked> {
+  const before = stateOf(present)
+  const skipped = refusals.map(({failure: {hint, message}, key}) => {
+    const name =
+      key === undefined ? '' : `${fileKeyOf({kind: change.kind, settings: {...change.settings, ...before}}, key)}: `
+    return `${name}${message}${hint === undefined ? '' : ` (${hint})`}`
+  })
+  const unchanged: Desired = {...desired, isAbsent: present === undefined, patch: () => ({})}
+  const nothing = {desired: unchanged, present, assessment: {irreversible: skipped}}
+  const isPartial =
+    change.action === 'update' && refusals.every(({key}) => key !== undefined && change.keys.includes(key))
+  if (!isPartial) return nothing
+
+  const possible = Object.fromEntries(refusals.map(({closest, key = ''}) => [key, closest ?? before[key] ?? null]))
+  const reduced = await compare({...desired, patch: (settings) => ({...desired.patch(settings), ...possible})}, context)
+  if (reduced.isErr()) return nothing
+  const rest = reduced.value.change
+  const assessment =
+    rest === undefined
+      ? {}
+      : await kindOf(rest)
+          .assess(rest, context)
+          .unwrapOr({refusals} as Assessment)
+  if ((assessment.refusals?.length ?? 0) > 0) return nothing
+  return {...reduced.value, assessment: {...assessment, irreversible: [...skipped, ...(assessment.irreversible ?? [])]}}
+}
+
+function isEmptyPart(resource: Resource): boolean {
+  return isNested(resource) && Object.keys(resource.settings).length === 0
+}

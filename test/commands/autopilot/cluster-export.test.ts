@@ -1,0 +1,156 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {setTimeout} from 'node:timers/promises'
+import {systemClock} from '../../../src/domain/time/clock.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+
+const DAY_MS = 86_400_000
+
+describe('the daily export of the cluster', () => {
+  let cluster: TestCluster
+  let home: string
+  let day: number
+  beforeEach(async () => {
+    cluster = await startCluster()
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-export-'))
+    day = 0
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    fs.rmSync(home, {recursive: true, force: true})
+  })
+
+  const at = (name: string): string => path.join(home, name)
+
+  function configure(backup: object): void {
+    const notifications = [{type: 'command', command: ['sh', '-c', `cat >> ${at('alerts')}`]}]
+    const services = [{name: 'dns', type: 'lxc', backup: false}]
+    const file = {state_dir: at('state'), backup: {compression: false, ...backup}, notifications, services}
+    fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify(file))
+  }
+
+  async function run(line: string, exitCode = 0) {
+    const runtime = {now: () => Date.now() + day * DAY_MS}
+    const outcome = await cluster.run(line.split(' '), {configDir: home, cwd: home, runtime})
+    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
+    return outcome
+  }
+
+  it('shows what was created, changed and deleted, and returns to an earlier state', async () => {
+    configure({root: at('main')})
+    await run('api post /access/groups -d groupid=family -d comment=old')
+    await run('api post /access/groups -d groupid=guests')
+    await run('autopilot backup run')
+    expect((await run('diff --since 0s')).stdout).to.equal('No differences.\n')
+
+    day = 3
+    await run('api put /access/groups/family -d comment=new')
+    await run('api delete /access/groups/guests --yes')
+    await run('api post /access/groups -d groupid=friends')
+    await run('autopilot backup run')
+    day = 4
+    await run('diff --since 12h')
+    const {stdout} = await run('proxmox diff --since 2d', 1)
+    expect(stdout).to.contain('~ group family\n    ~ comment: old -> new\n')
+    expect(stdout).to.contain('- group guests\n').and.contain('+ group friends\n')
+    expect(stdout).to.match(/1 created, 1 changed, 1 deleted, \d+ unchanged\.\n$/)
+    const oldest = await run('diff --since 30d --json', 1)
+    expect(oldest.stderr).to.contain('no export is that old')
+    expect(oldest.json()).to.have.keys('equal', 'export', 'resources')
+    expect(fs.existsSync(at('alerts'))).to.equal(false)
+
+    await run('autopilot backup restore _cluster --before 2d --to old')
+    expect(fs.statSync(at('old/groups/family.yaml')).mode & 0o077).to.equal(0)
+    await run('apply -f old/groups --yes')
+    expect((await run('diff --since 2d', 1)).stdout).to.match(/1 created, \d+ unchanged/)
+    const refused = await run('autopilot backup restore _cluster --in-place --yes --json', 8)
+    expect(refused.json().error.hint).to.contain('apply -f')
+  })
+
+  it('reaches the copies although the primary destination is a Proxmox storage, and survives the state folder', async () => {
+    configure({storage: 'nas', copies: [{name: 'usb', root: at('usb')}]})
+    await run('autopilot backup run')
+    expect(fs.statSync(at('state/exports/_cluster')).mode & 0o077).to.equal(0)
+    expect((await run('autopilot status --json')).json()).to.have.length(1)
+    await run('autopilot backup verify _cluster --from usb')
+
+    fs.rmSync(at('state'), {recursive: true})
+    expect((await run('diff --since 0s')).stderr).to.contain('using the copy in usb')
+    expect((await run('autopilot backup list _cluster --json')).json()).to.have.length(1)
+  })
+
+  it('uses a copy if the export is damaged, and deletes old exports', async () => {
+    configure({root: at('main'), retention: {keep_last: 1}, copies: [{name: 'usb', root: at('usb')}]})
+    for (day of [0, 1]) await run('autopilot backup run _cluster')
+    const archives = fs.readdirSync(at('main/_cluster')).filter((name) => name.endsWith('.tar'))
+    expect(archives).to.have.length(1)
+    const file = at(`main/_cluster/${archives[0]}`)
+    fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replace('kind: user', 'kind: usex'), 'latin1')
+    expect((await run('diff --since 0s')).stderr).to.contain('the copy in usb')
+  })
+
+  it('names what an offline node hides, and never reports it as deleted or created', async () => {
+    configure({storage: 'nas'})
+    const actions = async (since: string) => {
+      const {resources} = (await run(`diff --since ${since} --json`, 1)).json()
+      return new Set(resources.map(({action}: {action: string}) => action))
+    }
+    await run('autopilot backup run')
+    await cluster.simulator.powerOff('pve3')
+    expect(await actions('0s')).to.have.keys('none', 'unknown')
+
+    day = 1
+    await run('autopilot backup run')
+    expect((await run('autopilot status')).stderr).to.match(/the last export of the cluster is incomplete .*pve3/)
+    await cluster.simulator.powerOn('pve3')
+    expect(await actions('0s')).to.have.keys('none', 'unknown')
+  })
+
+  it('alerts once if exports keep failing, without failing the backups', async () => {
+    fs.mkdirSync(at('main'))
+    fs.writeFileSync(at('main/_cluster'), '')
+    configure({root: at('main')})
+    expect((await run('autopilot backup run')).stderr).to.contain('cannot export the cluster')
+    expect(fs.existsSync(at('alerts'))).to.equal(false)
+    for (day of [3, 4]) await run('autopilot backup run')
+    const alerts = fs.readFileSync(at('alerts'), 'utf8')
+    expect(alerts.match(/"title":"_cluster: cluster configuration is not exported"/g)).to.have.length(1)
+    expect((await run('autopilot status')).stderr).to.contain('cannot export the cluster')
+  })
+
+  it('is made by the daemon on a day without scheduled backups', async () => {
+    configure({root: at('main'), schedule: '0 3 29 2 *'})
+    const isStored = () =>
+      fs.existsSync(at('main/_cluster')) && fs.readdirSync(at('main/_cluster')).some((name) => name.endsWith('.json'))
+    // The first start only records its time. The second one catches up on the export that was missed since.
+    for (day of [0, 1]) {
+      let isWorking = false
+      const sleep: typeof systemClock.sleep = (...args) => {
+        isWorking = true
+        return systemClock.sleep(...args)
+      }
+      const runtime = {now: () => Date.now() + day * DAY_MS, sleep}
+      const daemon = cluster.run(['autopilot', 'serve', '--listen', '127.0.0.1:0'], {configDir: home, runtime})
+      const isDone = () => (day === 0 ? isWorking : isStored())
+      while (!isDone()) await setTimeout(20)
+      daemon.signal('SIGTERM')
+      await daemon
+    }
+
+    await run('diff --since 0s')
+  })
+
+  it('says how to get an export, and can be turned off', async () => {
+    expect((await run('diff --since 7d', 5)).stderr).to.contain('autopilot init')
+    configure({root: at('main')})
+    expect((await run('diff --since 7d', 5)).stderr).to.contain('homelab autopilot backup run _cluster')
+    await run('diff --since 7d -f cluster', 2)
+    await run('diff', 2)
+    configure({root: at('main'), export_cluster: false})
+    await run('autopilot backup run')
+    expect(fs.existsSync(at('main'))).to.equal(false)
+    expect((await run('diff --since 7d', 5)).stderr).to.contain('export_cluster')
+  })
+})

@@ -164,8 +164,8 @@ function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
     if ((repository ?? root ?? server ?? storage) === undefined)
       return [`${place.name} has no root, repository or storage`]
     return (place.services ?? []).flatMap((name) => {
-      const service = services.find((one) => one.name === name)
-      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((one) => one.name !== name))
+      const service = services.find((other) => other.name === name)
+      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
         return [`${place.name} is for copies of ${name}, which is no service`]
       const isPossible = service?.backup !== true || copyTargets({copies: [place]}, [service]).length > 0
       return isPossible ? [] : [`${place.name} is for copies of ${name}, but its storage takes only guests`]

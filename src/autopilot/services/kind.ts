@@ -3,8 +3,10 @@ import type * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Hypervisor, PowerChange} from '../catalog/hypervisor.js'
+import type {Async} from '../catalog/payload.js'
 import type {Source} from '../catalog/source.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
+import type {Limitation} from '../settings/limitation.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ProgramUpdate, Updater} from '../settings/update.js'
 import {fileSource} from '../sources/files.js'
@@ -57,6 +59,8 @@ export interface ServiceKind {
   readonly finder?: Finder
   /** Returns the driver that backs up and restores a service of this kind. */
   source(service: ServiceSettings, autopilot: Autopilot): Source
+  /** Asks the host what it cannot do for a service, for `validate --online`. Fails if the host cannot be asked. */
+  limitations?(service: ServiceSettings, autopilot: Autopilot): Async<readonly Limitation[]>
   /** Set if `source` reads files. Estimates use it to measure the files without making a backup. */
   readonly layout?: ServiceFiles
   /** Starts or stops a service, and waits until this is done. Absent if such services do not run by themselves. */

@@ -1,0 +1,111 @@
+import {ok} from 'neverthrow'
+import {failedText} from '../../cli/output/results.js'
+import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
+import type {Autopilot} from '../autopilot.js'
+import {lackText} from '../estimate/room.js'
+import {StorageEstimates} from '../estimate/storage.js'
+import {BackupRuns} from '../jobs/backup.js'
+import {listBackups} from '../jobs/backups.js'
+import {downloadLines} from '../jobs/forecast.js'
+import {allCopyTargets, checkCopyable} from '../jobs/replicate.js'
+import {ScanBatch} from '../jobs/scan.js'
+import {Survival} from '../recovery/survival.js'
+import {findLimitations} from '../services/limitations.js'
+import {primaryTargets} from '../settings/target.js'
+import {accessLines, tryAccess} from './deploy/try-access.js'
+import {reportSpace, reportUncovered, reportUnprotected} from './findings.js'
+import {databaseLines} from './output/databases.js'
+
+export interface OnlineReport {
+  readonly checked: readonly TargetResult<object>[]
+  readonly isValid: boolean
+  /** The output for people. */
+  readonly lines: readonly string[]
+  /** Additional fields of the JSON output. */
+  readonly details: object
+}
+
+/** Tries the sources, destinations, secrets and logins of a config file, and prints warnings on the way. Changes nothing. */
+export async function validateOnline(
+  command: {warning(text: string): Promise<void>},
+  autopilot: Autopilot,
+): Promise<OnlineReport> {
+  const {settings} = autopilot
+  const {channels, services} = settings
+  await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
+  const backedUp = services.filter(({backup}) => backup)
+  await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))
+  const runs = new BackupRuns(autopilot)
+  const batch = new ScanBatch(autopilot, [...primaryTargets(settings), ...allCopyTargets(autopilot)])
+  const previews = await fanOut(
+    backedUp,
+    ({name}) => name,
+    (service) => runs.preview(service, batch),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  for (const preview of previews)
+    for (const text of (preview.ok && preview.value.warnings) || []) await command.warning(`${preview.target}: ${text}`)
+  const readable = backedUp.filter((_, index) => previews[index]?.ok)
+  const scans = await fanOut(
+    readable,
+    ({name}) => name,
+    async (service) => (await autopilot.drivers.source(service).databases?.()) ?? ok([]),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  const databases = scans.flatMap((scan) =>
+    scan.ok ? scan.value.map((plan) => ({service: scan.target, ...plan})) : [],
+  )
+  const secrets = await fanOut(
+    channels,
+    ({name}) => `channel ${name}`,
+    async (channel) => (await channel.check()).map(() => ({})),
+    {parallel: 4},
+  )
+  const copies = await fanOut(
+    allCopyTargets(autopilot),
+    ({name}) => name,
+    (target) =>
+      listBackups(autopilot, target, {batch})
+        .andThrough(() => checkCopyable(autopilot, target, undefined, batch))
+        .map((found) => ({copies: found.length})),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  const access = await tryAccess(autopilot, batch)
+  for (const warning of access.warnings) await command.warning(warning)
+  const denied = access.results.flatMap((result) => (result.ok ? [] : result))
+  const {limitations, ...hosts} = await findLimitations(autopilot)
+  for (const warning of hosts.warnings) await command.warning(warning)
+  // An unreachable host has already failed the check of its backup.
+  const unsupported = hosts.problems.filter(
+    (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
+  )
+  // After the checks, because they bring the catalog up to date.
+  const estimates = autopilot.part(StorageEstimates)
+  const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
+  for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(lackText(room))
+  const fitting = await reportSpace(command, destinations)
+
+  const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
+  const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...secrets, ...denied]
+  const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
+  const lines = [
+    ...previews.map((result) => (result.ok ? `${result.target}: to ${result.value.destination}` : failedText(result))),
+    ...scans.flatMap((scan) => (scan.ok ? databaseLines(scan.target, scan.value) : failedText(scan))),
+    ...unsupported.map((problem) => failedText(problem)),
+    ...copies.map((result) =>
+      result.ok
+        ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
+        : failedText(result),
+    ),
+    ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
+    ...accessLines(access),
+    ...fitting,
+    ...downloadLines(destinations),
+  ]
+  const details = {
+    ...(databases.length > 0 && {databases}),
+    ...(limitations.length > 0 && {limitations}),
+    ...(destinations.length > 0 && {destinations}),
+  }
+  return {checked, isValid, lines, details}
+}

@@ -1,0 +1,26 @@
+import type {AutopilotSettings, ServiceSettings} from './settings.js'
+
+/** Something that the host of a service cannot do, for example because of its license. */
+export interface Limitation {
+  readonly feature: 'backup' | 'power' | 'restore' | 'restore-test' | 'rollback'
+  /** What does not work and why: `the free license of ESXi does not allow snapshots`. */
+  readonly text: string
+  readonly remedy?: string
+}
+
+/** True if a scheduled job of the service needs the missing feature. Starts, stops and restores run only on request. */
+export function blocksJob(
+  {feature}: Limitation,
+  service: ServiceSettings,
+  {restoreTests}: Pick<AutopilotSettings, 'restoreTests'>,
+): boolean {
+  if (feature === 'backup') return service.backup
+  if (feature === 'restore-test')
+    return service.backup && service.restoreTest !== undefined && restoreTests.schedule !== undefined
+  return feature === 'rollback' && service.update?.snapshot === true
+}
+
+/** Returns a limitation together with its remedy. */
+export function limitationText({remedy, text}: Limitation): string {
+  return remedy === undefined ? text : `${text}. ${remedy}`
+}

@@ -1,0 +1,55 @@
+import {expect} from 'chai'
+import {errAsync, okAsync} from 'neverthrow'
+import sinon from 'sinon'
+import type {Autopilot} from '../../../src/autopilot/autopilot.js'
+import {generic} from '../../../src/autopilot/services/generic.js'
+import type {ServiceKind} from '../../../src/autopilot/services/kind.js'
+import {findLimitations} from '../../../src/autopilot/services/limitations.js'
+import type {Limitation} from '../../../src/autopilot/settings/limitation.js'
+import {failure} from '../../../src/domain/failure.js'
+
+const TEST = {restoreTest: {priority: 'normal'}}
+
+function check(limitations: ServiceKind['limitations'], services: readonly object[], schedule?: string) {
+  sinon.define(generic, 'limitations', limitations)
+  const settings = {
+    services: services.map((service) => ({type: 'generic', backup: true, ...service})),
+    restoreTests: {schedule},
+  }
+  return findLimitations({settings} as unknown as Autopilot)
+}
+
+const lacks = (feature: Limitation['feature']) => () => okAsync([{feature, text: 'no license', remedy: 'Buy one'}])
+
+describe('limitations of hosts', () => {
+  afterEach(() => sinon.restore())
+
+  const cases = [
+    {feature: 'backup', needed: {}, unneeded: {backup: false}},
+    {feature: 'restore-test', needed: TEST, unneeded: {}},
+    {feature: 'rollback', needed: {update: {snapshot: true}}, unneeded: {update: {snapshot: false}}},
+  ] as const
+  for (const {feature, needed, unneeded} of cases) {
+    it(`fails only the services whose jobs need the missing feature ${feature}`, async () => {
+      const services = [
+        {name: 'web', ...needed},
+        {name: 'db', ...unneeded},
+      ]
+      const {problems, warnings} = await check(lacks(feature), services, 'daily')
+      expect(problems.map(({error, target}) => [target, error.kind])).to.deep.equal([['web', 'not-supported']])
+      expect(warnings).to.deep.equal(['db: no license. Buy one'])
+    })
+  }
+
+  it('warns once for all services if restore tests are impossible but not scheduled', async () => {
+    const services = ['web', 'db'].map((name) => ({name, ...TEST}))
+    const {problems, warnings} = await check(lacks('restore-test'), services)
+    expect(problems).to.deep.equal([])
+    expect(warnings).to.deep.equal(['web, db: no license. Buy one'])
+  })
+
+  it('reports a host that cannot be asked as a problem', async () => {
+    const {problems} = await check(() => errAsync(failure('unreachable', 'no route')), [{name: 'web'}])
+    expect(problems.map(({error}) => error.kind)).to.deep.equal(['unreachable'])
+  })
+})

@@ -52,7 +52,15 @@ function configurationOf(settings: AutopilotSettings): object {
   const {except, guests, heartbeat, login, monitoring, programMs, restoreTests, services, ...others} = more
   // The page shows the file name and the warnings above the settings.
   const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...exports} = others
-  const {approved: _approved, clusterExport: _service, deploy, hasSystemFiles, isExportEnabled, ...rest} = exports
+  const {
+    approved: _approved,
+    clusterExport: _service,
+    deploy,
+    hasSystemFiles,
+    isExportEnabled,
+    logFile,
+    ...rest
+  } = exports
   assertComplete(rest)
   const checks = new Map(monitoring.services.map((service) => [service.name, service]))
   return {
@@ -61,6 +69,7 @@ function configurationOf(settings: AutopilotSettings): object {
     environment,
     program_timeout: time(programMs),
     state_dir: stateDir,
+    log_file: logFile,
     backup: {
       ...storageOf(backup),
       export_cluster: monitoring.cluster ? isExportEnabled : undefined,

@@ -32,6 +32,7 @@ export function checkFile(value: unknown): Finding[] {
     }))
   return [
     ...twice,
+    ...shortFormFindings({...global, ...file}, 'hypervisor_host' in file ? [] : ['global']),
     ...secretFindings(file, []),
     ...variableFindings(file, []),
     ...[
@@ -45,6 +46,14 @@ export function checkFile(value: unknown): Finding[] {
       ),
     ]),
   ]
+}
+
+/** `hypervisor_host` must not contradict another way to name the cluster. */
+function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
+  const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
+  if (other === undefined || !('hypervisor_host' in settings)) return []
+  const message = `cannot be used with hypervisor.${other}`
+  return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep one of the two'}]
 }
 
 /** Finds guests that are updated by two services. Undoing the update of one would also undo that of the other. */

@@ -64,7 +64,11 @@ const cluster = z.strictObject({
 })
 
 const hypervisor = z.strictObject({
-  type: optional(z.literal('proxmox'), 'Hypervisor type. Proxmox VE is the only supported hypervisor type.', 'proxmox'),
+  type: optional(
+    z.literal('proxmox'),
+    'Hypervisor type. Guests of other hypervisors are listed under `services`.',
+    'proxmox',
+  ),
   context: optional(
     text,
     'Name of the context in `config.yaml` that points to the cluster. Default: the current context.',
@@ -595,9 +599,10 @@ const deploy = z.strictObject({
 
 const common = {
   hypervisor: optional(
-    hypervisor,
-    'Proxmox VE cluster that the autopilot manages. Default: the cluster of the current context.',
+    z.union([hypervisor, z.literal('proxmox')]),
+    'Proxmox VE cluster that the autopilot manages. `hypervisor: proxmox` is short for `hypervisor: {type: proxmox}`. Default: the cluster of the current context.',
   ),
+  hypervisor_host: optional(text, 'Short form of `hypervisor.host`.'),
   timezone: optional(
     z.string().check(z.refine(isTimeZone)),
     'Time zone for all schedules, such as `Europe/Berlin`. Default: the time zone of this machine.',
@@ -614,6 +619,10 @@ const common = {
   state_dir: optional(
     path,
     'Folder for the database in which the autopilot keeps its state. Default: `autopilot` inside the state folder of homelab.',
+  ),
+  log_file: optional(
+    path,
+    'File to which the daemon also writes its log, for machines without journald. The log file is rotated at 10 MiB, and three old files are kept.',
   ),
   backup: optional(backup, 'Backup schedule, destinations and retention.'),
   monitoring: optional(monitoring, 'Settings that apply to all health checks.'),
@@ -663,6 +672,7 @@ export interface RawHealthCheck extends Readonly<Record<string, unknown>> {
 }
 /** The settings of a service. Further ones depend on its kind. */
 export type RawService = Readonly<Record<string, unknown>> & z.infer<z.ZodMiniObject<typeof commonService>>
+export type RawHypervisor = z.infer<typeof hypervisor>
 export type RawBackup = z.infer<typeof backup>
 export type RawCopy = z.infer<typeof copy>
 export type RawUpdate = z.infer<typeof update>

@@ -26,9 +26,19 @@ import {defined} from '../../domain/defined.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {wordsOf} from '../settings/fields.js'
 import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
+import {withLongForm, type LongForm} from './hypervisor.js'
 import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
 import {pluginOf} from './plugins.js'
-import type {RawAutopilot, RawBackup, RawChannel, RawCommon, RawHealthCheck, RawService, RawUpdate} from './schema.js'
+import type {
+  RawAutopilot,
+  RawBackup,
+  RawChannel,
+  RawCommon,
+  RawHealthCheck,
+  RawHypervisor,
+  RawService,
+  RawUpdate,
+} from './schema.js'
 import {secretCommandEnvironment} from '../programs/environment.js'
 import type {RawDatabase} from '../services/paths.js'
 import type {DeclaredDatabase} from '../settings/database.js'
@@ -56,7 +66,7 @@ export function autopilotSettings(
   given: Reading,
   known: readonly KnownGuest[] = [],
 ): AutopilotSettings {
-  const raw: RawCommon = {...global, ...top}
+  const raw = withLongForm({...global, ...top})
   const reading = {...given, commandEnv: secretCommandEnvironment(given.env, raw.environment)}
   const {hypervisor, monitoring, updates} = raw
   const own = [...(raw.services ?? []), ...more].map((service) => withoutPreset(service))
@@ -75,7 +85,13 @@ export function autopilotSettings(
   return {
     file: reading.file,
     ...defined({approved: reading.approved}),
-    ...defined({context: hypervisor?.context, login, stateDir: raw.state_dir, except: raw.except}),
+    ...defined({
+      context: hypervisor?.context,
+      login,
+      stateDir: raw.state_dir,
+      logFile: raw.log_file,
+      except: raw.except,
+    }),
     deploy: {...DEPLOY_DEFAULTS, ...raw.deploy},
     timeZone: raw.timezone ?? reading.timeZone,
     environment: raw.environment ?? [],
@@ -159,7 +175,7 @@ const WITHOUT_EFFECT: readonly (readonly [path: string, why: string])[] = [
   ['backup.restore_testing.notifications.include_rto_metrics', 'messages always have the time'],
 ]
 
-function withoutEffect(raw: RawCommon): string[] {
+function withoutEffect(raw: LongForm): string[] {
   const {cluster, host, ...login} = raw.hypervisor ?? {}
   const isContext = host === undefined && (cluster?.nodes ?? []).length === 0
   const lonely = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
@@ -201,10 +217,7 @@ function withoutEffectIn({name, type, ...service}: RawService): string[] {
   ]
 }
 
-function loginOf(
-  {cluster, host, username, ...raw}: NonNullable<RawCommon['hypervisor']>,
-  reading: Reading,
-): HypervisorLogin | undefined {
+function loginOf({cluster, host, username, ...raw}: RawHypervisor, reading: Reading): HypervisorLogin | undefined {
   const nodes = [...(cluster?.nodes ?? [])].sort((a, b) => (a.priority ?? 0) - (b.priority ?? 0))
   const endpoints = [...new Set([...(host === undefined ? [] : [host]), ...nodes.map((node) => node.host)])]
   return endpoints.length === 0

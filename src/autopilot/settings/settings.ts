@@ -219,6 +219,7 @@ export interface AutopilotSettings {
   readonly login?: HypervisorLogin
   readonly timeZone: string
   readonly stateDir?: string
+  readonly logFile?: string
   /** Names of further variables that programs get. */
   readonly environment: readonly string[]
   /** Time limit for programs that have no shorter one, in ms. */

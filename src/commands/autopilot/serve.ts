@@ -8,6 +8,7 @@ import type {Certificate} from '../../domain/access/certificate.js'
 import {defined} from '../../domain/defined.js'
 import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
 import {Daemon} from '../../autopilot/daemon/daemon.js'
+import {LogFile} from '../../autopilot/cli/log-file.js'
 import type {KnownGuest} from '../../autopilot/settings/known-guest.js'
 import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
 import type {AutopilotSettings} from '../../autopilot/settings/settings.js'
@@ -35,6 +36,11 @@ export default class AutopilotServe extends CredentialCommand {
   protected override readonly needsGuests = 'later'
   protected override readonly unrecorded = 'backups and checks continue, but updates wait and old backups are kept'
 
+  private readonly logFile = new LogFile(
+    () => this.runtime.now(),
+    (problem) => void super.warning(problem),
+  )
+
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotServe)
     // The daemon is mostly idle, so its memory matters more than its CPU time.
@@ -48,14 +54,17 @@ export default class AutopilotServe extends CredentialCommand {
         this.openWith({...settings, ...defined({stateDir: autopilot.settings.stateDir})}, 'create'),
     }
     const watch = new SettingsWatch(autopilot, reader, this.environment)
-    const daemon = new Daemon(
-      autopilot,
-      (text) => {
-        this.note(text)
-        this.progress.stop()
-      },
-      () => watch.next(),
-    )
+    this.logFile.path = autopilot.settings.logFile
+    const log = (text: string): void => {
+      this.logFile.write(text)
+      this.note(text)
+      this.progress.stop()
+    }
+    const daemon = new Daemon(autopilot, log, async () => {
+      const next = await watch.next()
+      if (next !== undefined) this.logFile.path = next.settings.logFile
+      return next
+    })
     const credentials = await this.credentials()
     const token = credentials.prepare()
     const certificate = usesTls(flags) ? await this.certificate(flags) : undefined
@@ -70,7 +79,7 @@ export default class AutopilotServe extends CredentialCommand {
             restore: (service, order) => daemon.restore(service, order, this.signal),
             ...{home: this.environment.home, fileWords: this.fileWords},
           }),
-          onError: (error) => this.note(`dashboard: ${error.stack ?? error.message}`),
+          onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),
           assets: dashboardAssets(this.config.root),
           access: {credentials, hosts: [host, 'localhost', ...(flags.host ?? [])], isReadOnly: flags['read-only']},
         },
@@ -84,6 +93,7 @@ export default class AutopilotServe extends CredentialCommand {
       url.hostname = name.includes(':') ? `[${name}]` : name
       return url
     })
+    this.logFile.write(`started homelab ${this.config.version}, dashboard: ${urls.join(' ')}`)
     this.announce(urls, token, path.join(await this.stateFolder(), 'dashboard-token'))
     if (certificate !== undefined) this.line(`certificate fingerprint (SHA-256): ${certificate.fingerprint}`)
     if (autopilot.settings.channels.length === 0) await this.warning(NO_CHANNEL)
@@ -91,6 +101,7 @@ export default class AutopilotServe extends CredentialCommand {
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))
     if (this.runtime.stdout.isTTY) this.note('stopped: nothing is backed up or checked until the next start')
+    this.logFile.write('stopping')
     await server.close()
     // Interrupted runs record their progress, and are continued at the next start.
     const ended = new AbortController()
@@ -99,6 +110,11 @@ export default class AutopilotServe extends CredentialCommand {
     await this.interruption.lastWork()
     if (!ended.signal.aborted) this.runtime.exit(0)
     return this.present({url: urls[0]?.href}, {text: ''})
+  }
+
+  override async warning(text: string): Promise<void> {
+    this.logFile.write(`warning: ${text}`)
+    await super.warning(text)
   }
 
   private async certificate(flags: ServeFlags): Promise<Certificate> {

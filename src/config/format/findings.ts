@@ -37,8 +37,13 @@ export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): F
       return [{path, message: `is not ${what}`, remedy: `write ${what}`}]
     }
 
-    case 'invalid_union':
-      return [{path, message: 'is not valid', remedy: severalForms(path)}]
+    case 'invalid_union': {
+      // If only one alternative accepts the type of the value, its errors say more than "is not valid".
+      const [matching, ...others] = issue.errors.filter((errors) => errors.some((inner) => inner.path.length > 0))
+      if (matching === undefined || others.length > 0)
+        return [{path, message: 'is not valid', remedy: severalForms(path)}]
+      return matching.flatMap((inner) => findingsOf({...inner, path: [...path, ...inner.path]}, root, form))
+    }
 
     case 'too_small': {
       const empty = issue.origin !== 'number' && issue.origin !== 'int'

@@ -181,6 +181,43 @@ describe('autopilot serve', () => {
     expect(fs.readFileSync(messages, 'utf8')).to.contain('cannot open').and.contain('Backups and checks continue')
   })
 
+  describe('with log_file', () => {
+    let log: string
+    beforeEach(() => {
+      log = path.join(home, 'logs/autopilot.log')
+      fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), `log_file: ${log}`)
+    })
+
+    it('writes its start, warnings and stop to a private log file, but not the login token', async () => {
+      let token = ''
+      await serve((lines) => (token = /token=(\S+)/.exec(lines)![1]!))
+      const text = fs.readFileSync(log, 'utf8')
+      expect(text).to.match(/^\d{4}-\S+Z started homelab .*\n\S+Z warning: .*\n\S+Z stopping\n$/)
+      expect(text).not.to.contain(token)
+      expect(fs.statSync(log).mode & 0o777).to.equal(0o600)
+    })
+
+    it('rotates a full log file and keeps three old ones', async () => {
+      fs.mkdirSync(path.dirname(log))
+      for (const suffix of ['', '.1', '.2', '.3']) fs.writeFileSync(log + suffix, `old${suffix}`)
+      fs.truncateSync(log, 10 * 2 ** 20)
+      await serve(() => {})
+      expect(fs.readdirSync(path.dirname(log))).to.have.length(4)
+      expect(fs.readFileSync(log, 'utf8')).to.match(/^\S+ started/)
+      expect(fs.statSync(`${log}.1`).size).to.equal(10 * 2 ** 20)
+      expect(fs.readFileSync(`${log}.3`, 'utf8')).to.equal('old.2')
+    })
+
+    it('warns once and keeps running if the log file is a symbolic link', async () => {
+      fs.mkdirSync(path.dirname(log))
+      fs.symlinkSync(path.join(home, 'victim'), log)
+      const {exitCode, stderr} = await serve(() => {})
+      expect(exitCode).to.equal(0)
+      expect(stderr.match(/cannot write to log_file/g)).to.have.length(1)
+      expect(fs.existsSync(path.join(home, 'victim'))).to.equal(false)
+    })
+  })
+
   it('is reported by autopilot status as long as its process exists', async () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), 'services: [{name: a, type: generic, backup: false}]')
     const status = () => runCommand(['autopilot', 'status', '--columns', 'name,daemon'], {configDir: home})

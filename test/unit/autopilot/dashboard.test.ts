@@ -610,6 +610,7 @@ describe('dashboard', () => {
       environment: ['PGHOST'],
       program_timeout: '3h',
       state_dir: '/var/lib/lab',
+      log_file: '/var/log/lab.log',
       backup: {
         root: '/backups',
         copies: [{name: 'attic', repository: 'rest:https://ann:secret-2@attic.lan/', rate: '5MiB'}],
@@ -629,7 +630,7 @@ describe('dashboard', () => {
       ],
       drills: [{name: 'fire'}],
     }
-    const sections = keysAt(autopilotSchema, []).filter((key) => key !== 'global')
+    const sections = keysAt(autopilotSchema, []).filter((key) => !['global', 'hypervisor_host'].includes(key))
     expect(file).to.have.all.keys(sections)
     const settings = autopilotSettings(file, [], {file: 'a.yaml', timeZone: 'UTC', env: {}} as Reading)
     app = dashboard(newAutopilot({settings, state, health}), site)

@@ -131,6 +131,24 @@ describe('the autopilot file', () => {
     expect(await watches('services: [{name: nas, type: host}]')).to.equal(false)
   })
 
+  it('reads hypervisor: proxmox with hypervisor_host like hypervisor.host', async () => {
+    const settings = (await load('global: {hypervisor: proxmox, hypervisor_host: pve1.lan}'))._unsafeUnwrap()
+    expect(settings.login).to.deep.equal({endpoints: ['pve1.lan']})
+    expect(settings.monitoring.cluster).to.equal(true)
+    expect(settings.warnings).to.deep.equal([])
+  })
+
+  it('names the wrong key in both forms of hypervisor', async () => {
+    expect(await problems('hypervisor: {context: lab}\nhypervisor_host: pve1')).to.deep.equal([
+      '2:1 hypervisor_host: cannot be used with hypervisor.context (keep one of the two)',
+    ])
+    expect(await problems('hypervisor: {host: [a], hots: b}')).to.deep.equal([
+      '1:14 hypervisor.host: is not a text (write a text)',
+      '1:25 hypervisor.hots: is not a known key (did you mean host?)',
+    ])
+    expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under services')
+  })
+
   it('reports all problems at once, each with its place and remedy', async () => {
     const text = `backup: {root: relative, schedule: "25:00", retention: {keep_dayly: 3}}
 notifications:

@@ -11,6 +11,7 @@ import {resolveSecret} from '../../../config/resolve-secret.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {secretCommandEnvironment} from '../../programs/environment.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
+import {replaceMachineSettings} from '../../file/hypervisor.js'
 
 /** The folder of the configuration in the container. */
 export const FOLDER = '/root/.config/homelab'
@@ -75,7 +76,7 @@ export async function autopilotFiles(
       pair.value = documents[0]!.createNode(`${FOLDER}/${target}`)
     }
 
-    if (one === main) for (const document of documents) useOnlyContext(document)
+    if (one === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
     files.push({
       path: name,
       content: Buffer.from(
@@ -120,14 +121,6 @@ function sources(document: Document): {readonly pair: Pair; readonly base: strin
     },
   })
   return found
-}
-
-/** Addresses and logins of the cluster are in the only context, and the state is in the usual folder. */
-function useOnlyContext(document: Document): void {
-  for (const top of [[], ['global']]) {
-    if (document.hasIn([...top, 'hypervisor'])) document.setIn([...top, 'hypervisor'], {context: CONTEXT})
-    if (document.hasIn([...top, 'state_dir'])) document.deleteIn([...top, 'state_dir'])
-  }
 }
 
 function readFile(file: string, name: string): Result<Uint8Array, Failure> {

@@ -7,6 +7,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {decodeText} from '../../../domain/text/decode.js'
 import {isSecret} from '../../channels/kind.js'
 import {CHANNELS} from '../../channels/list.js'
+import {replaceMachineSettings} from '../../file/hypervisor.js'
 import {secretOf, variablesOf, type Reading} from '../../file/reading.js'
 import {secretCommandEnvironment, withoutOtherStorages} from '../../programs/environment.js'
 import {secretsOf} from '../../programs/plugin.js'
@@ -64,7 +65,7 @@ export async function portableConfig(
       ? [...parsed]
       : parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
     for (const [index, document] of documents.entries()) {
-      if (source === main) removeMachineSettings(document)
+      if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
       const prefix = source === main ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
       for (const field of fieldsOf(document, prefix)) {
         if (withSecrets) await storeSecret(config, field, reading)
@@ -89,13 +90,6 @@ function addPlugin({files, lacks}: PortableConfig, source: string, name: string,
     : undefined
   if (text === undefined) lacks.push(`the file ${name}`)
   else files.push({path: name, text, binary})
-}
-
-function removeMachineSettings(document: Document): void {
-  for (const top of [[], ['global']]) {
-    if (document.hasIn([...top, 'hypervisor'])) document.setIn([...top, 'hypervisor'], {type: 'proxmox'})
-    if (document.hasIn([...top, 'state_dir'])) document.deleteIn([...top, 'state_dir'])
-  }
 }
 
 interface Field {

@@ -1,0 +1,21 @@
+import type {Document} from 'yaml'
+import {defined} from '../../domain/defined.js'
+import type {RawCommon, RawHypervisor} from './schema.js'
+
+/** The top-level keys of a config file, with the cluster described by `hypervisor` alone. */
+export type LongForm = Omit<RawCommon, 'hypervisor' | 'hypervisor_host'> & {readonly hypervisor?: RawHypervisor}
+
+/** Expands `hypervisor: proxmox` and `hypervisor_host`. */
+export function withLongForm({hypervisor, hypervisor_host: host, ...others}: RawCommon): LongForm {
+  if (hypervisor === undefined && host === undefined) return others
+  return {...others, hypervisor: {...(typeof hypervisor === 'object' && hypervisor), ...defined({host})}}
+}
+
+/** Prepares a config file for another machine: removes the local paths, and replaces the address and login of the cluster. */
+export function replaceMachineSettings(document: Document, hypervisor: RawHypervisor): void {
+  const pathsOf = (...keys: string[]) =>
+    keys.flatMap((key) => [[key], ['global', key]]).filter((path) => document.hasIn(path))
+  const [first] = pathsOf('hypervisor', 'hypervisor_host')
+  if (first !== undefined) document.setIn([...first.slice(0, -1), 'hypervisor'], hypervisor)
+  for (const path of pathsOf('hypervisor_host', 'state_dir', 'log_file')) document.deleteIn(path)
+}

@@ -1,9 +1,10 @@
 import {posix} from 'node:path'
-import {ok, safeTry} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../catalog/metadata.js'
 import type {Async} from '../catalog/payload.js'
 import type {Backup} from '../catalog/selection.js'
+import {openBackup} from '../jobs/backups.js'
 import {readApplication} from '../programs/docker/application.js'
 import {isWithin, query} from '../programs/paths.js'
 import type {BundledGuest} from '../recovery/bundle.js'
@@ -48,11 +49,12 @@ export function writtenPaths(service: ServiceSettings, backup: Backup | undefine
  * @param own paths that the recovery has written for other services, which may share a folder with this one
  */
 export function surveyHost(
-  {programs}: Autopilot,
+  autopilot: Autopilot,
   service: ServiceSettings,
   backup: Backup,
   own: readonly string[],
 ): Async<HostSurvey> {
+  const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
   // The folders that lead to an own path are not empty, but must contain nothing else.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
@@ -66,10 +68,20 @@ export function surveyHost(
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
     if (service.plugin !== undefined) return ok({hostname, conflict: 'its plugin may overwrite existing data'})
+    if (yield* replacesGuest(autopilot, service, backup)) return ok({hostname, conflict: 'the guest exists'})
     const application = service.type === 'docker' ? await readApplication(service, programs) : undefined
     const [container] = application?.isOk() === true ? application.value.containers : []
     return ok(container === undefined ? {hostname} : {hostname, conflict: `the container ${container.name} exists`})
   })
+}
+
+/** The data of a guest need not be at any path, so its driver is asked whether a restore would overwrite something. */
+function replacesGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Async<boolean> {
+  const source = autopilot.drivers.source(service)
+  if (!source.capabilities.asNewGuest) return okAsync(false)
+  const open = () => openBackup(autopilot, service, backup)
+  const plan = source.planRestore({backup, open, inPlace: true, isNamed: true, isResumed: false})
+  return plan.map(({confirmation}) => confirmation !== undefined)
 }
 
 function parentsOf(path: string): string[] {

@@ -6,6 +6,7 @@ import {PowerService} from '../../services/guest/power.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import type {Async} from '../catalog/payload.js'
 import {Monitor} from '../monitoring/monitor.js'
+import {kindOf} from '../services/list.js'
 import {isChecked} from '../settings/health-check.js'
 import {guestSelector} from '../settings/settings.js'
 import {recordFirstStart} from './ownership.js'
@@ -19,7 +20,7 @@ const CHECK_PAUSE_MS = 5000
 
 /** Starts a guest that was running before, and waits for the health checks. Other services are started by their restore. */
 export function startService(work: ServiceWork): Async<StepResult> {
-  const {autopilot, planned, run} = work
+  const {autopilot, planned, run, service} = work
   const {action, guest, name} = planned
   return safeTry(async function* () {
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
@@ -28,6 +29,9 @@ export function startService(work: ServiceWork): Async<StepResult> {
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)
+    } else if (action === 'restore' && isExpectedToRun(work)) {
+      yield* checkDependencies(work)
+      yield* await (kindOf(service).power?.('start', service, autopilot) ?? ok())
     }
 
     return await awaitHealth(work)
@@ -45,6 +49,12 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
   return fail('refused', `not started, because its dependency ${missing.name} is not back`, {
     hint: `Restore ${missing.name}, then run this recovery again`,
   })
+}
+
+/** A guest of another hypervisor comes back stopped. The bundle does not say whether it ran, but its health checks expect that. */
+function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
+  const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
+  return autopilot.drivers.source(service).capabilities.asNewGuest && checks !== undefined && isChecked(checks)
 }
 
 function startGuest({autopilot, planned, service}: ServiceWork): Async<void> {

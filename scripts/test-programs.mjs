@@ -1,6 +1,7 @@
 /** Installs and downloads everything that the system tests need, because they run without a network. */
 import {spawnSync} from 'node:child_process'
-import {existsSync} from 'node:fs'
+import {createHash} from 'node:crypto'
+import {existsSync, readFileSync} from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
 import {HOST_ARCH, runtimeFor} from './bun-runtime.mjs'
@@ -11,6 +12,7 @@ const PACKAGES = {
   '/usr/lib/python3/dist-packages/proxmoxer': 'python3-proxmoxer',
   '/usr/lib/python3/dist-packages/requests': 'python3-requests',
   '/usr/lib/postgresql/*/lib': 'postgresql',
+  '/usr/share/gocode/src/github.com/vmware/govmomi': 'golang-github-vmware-govmomi-dev',
   'ansible-playbook': 'ansible-core',
   busybox: 'busybox-static',
   caddy: 'caddy',
@@ -22,6 +24,7 @@ const PACKAGES = {
   fish: 'fish',
   getfattr: 'attr',
   git: 'git',
+  go: 'golang-go',
   ip: 'iproute2',
   jq: 'jq',
   libvirtd: 'libvirt-daemon-system libvirt-daemon-driver-qemu',
@@ -83,6 +86,23 @@ if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) 
   const args = ['create', '--yes', '--quiet', '--prefix', currentRestic, '--channel', 'conda-forge', 'restic']
   if (spawnSync('micromamba', args, {stdio: ['ignore', 'ignore', 'inherit']}).status !== 0)
     process.stderr.write('Cannot install a current restic. The tests use only the one on the PATH.\n')
+}
+
+// Debian has VMware's simulator only as a library. Compiling it takes 40 s, so the program is kept under the hash of its source.
+const esxiSource = fileURLToPath(new URL('../test/system/esxi/main.go', import.meta.url))
+const esxiHash = createHash('sha256').update(readFileSync(esxiSource)).digest('hex').slice(0, 12)
+const esxiSimulator = fileURLToPath(new URL(`../node_modules/.cache/esxi-simulator-${esxiHash}`, import.meta.url))
+if (!existsSync(esxiSimulator)) {
+  // The build needs no C compiler, and is faster without optimizations and debug information.
+  const flags = `-gcflags='all=-N -l -dwarf=false' -ldflags='-s -w'`
+  if (
+    !run(
+      `CGO_ENABLED=0 GO111MODULE=off GOPATH=/usr/share/gocode go build ${flags} -o '${esxiSimulator}' '${esxiSource}'`,
+    )
+  ) {
+    process.stderr.write("Cannot build VMware's simulator.\n")
+    process.exitCode = 1
+  }
 }
 
 runtimeFor(HOST_ARCH)

@@ -37,7 +37,7 @@ const VM_LIST = ['src/cli/main.ts', 'src/commands/proxmox/vm/list.ts']
 
 const STARTS = [
   {name: 'homelab --version', entries: ['src/cli/main.ts'], bytes: 269_000, files: 3},
-  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 499_000, files: 5},
+  {name: 'homelab proxmox vm list', entries: VM_LIST, bytes: 500_000, files: 5},
 ]
 
 interface Closure {

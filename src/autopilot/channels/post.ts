@@ -1,10 +1,9 @@
 import type {IncomingMessage} from 'node:http'
-import type {Socket} from 'node:net'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {redact} from '../../domain/text/redact.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
-import {distrust, tlsOptions, type Trust} from './trust.js'
+import {connected, Distrust, type Trust} from './trust.js'
 
 /** Time limit for sending a message. */
 export const SEND_TIMEOUT_MS = 20_000
@@ -14,9 +13,6 @@ const LEAST_KEY = 12
 /** Status codes for texts that are too long, or have characters that a server does not accept. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
 const BUSY: ReadonlySet<number> = new Set([429, 503])
-
-/** The certificate of a server is not trusted, so nothing was sent. */
-class Distrust extends Error {}
 
 /** Sends JSON to a URL, which may contain a login or a key. Redirects are not followed, because they could lead to another server. */
 export function post(
@@ -114,26 +110,6 @@ export async function reach(url: string, trust: Trust): Promise<Result<void, Fai
   } catch (error) {
     return err(notSent(false, reasonOf(error)))
   }
-}
-
-async function connected({hostname, port, protocol}: URL, trust: Trust, signal: AbortSignal): Promise<Socket> {
-  const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])
-  const host = hostname.replaceAll(/^\[|\]$/g, '')
-  const isSecure = protocol === 'https:'
-  const at = {host, port: port === '' ? (isSecure ? 443 : 80) : Number(port)}
-  return new Promise((resolve, reject) => {
-    const socket = isSecure
-      ? tls.connect({...at, ...tlsOptions(trust), ...(net.isIP(host) === 0 && {servername: host})})
-      : net.connect(at)
-    signal.addEventListener('abort', () => socket.destroy(signal.reason as Error), {once: true})
-    socket.once('error', reject)
-    socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-      const problem = isSecure ? distrust(socket, trust) : undefined
-      if (problem === undefined) return resolve(socket)
-      socket.destroy()
-      reject(new Distrust(problem))
-    })
-  })
 }
 
 /** Returns why a connection failed. Other messages are not quoted, because they may contain the URL with its key. */

@@ -45,3 +45,30 @@ export function distrust(
     ? undefined
     : `the certificate of the server is not trusted (${String(socket.authorizationError)}). If it is yours, set fingerprint: ${actual}`
 }
+
+/** The certificate of a server is not trusted, so nothing was sent. */
+export class Distrust extends Error {}
+
+/**
+ * Connects to the server of a URL and verifies its certificate, without sending anything. The signal closes the socket.
+ * @throws `Distrust`, or the error of the socket
+ */
+export async function connected({hostname, port, protocol}: URL, trust: Trust, signal: AbortSignal): Promise<Socket> {
+  const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])
+  const host = hostname.replaceAll(/^\[|\]$/g, '')
+  const isSecure = protocol === 'https:'
+  const at = {host, port: port === '' ? (isSecure ? 443 : 80) : Number(port)}
+  return new Promise((resolve, reject) => {
+    const socket = isSecure
+      ? tls.connect({...at, ...tlsOptions(trust), ...(net.isIP(host) === 0 && {servername: host})})
+      : net.connect(at)
+    signal.addEventListener('abort', () => socket.destroy(signal.reason as Error), {once: true})
+    socket.once('error', reject)
+    socket.once(isSecure ? 'secureConnect' : 'connect', () => {
+      const problem = isSecure ? distrust(socket, trust) : undefined
+      if (problem === undefined) return resolve(socket)
+      socket.destroy()
+      reject(new Distrust(problem))
+    })
+  })
+}

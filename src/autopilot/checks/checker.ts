@@ -16,7 +16,7 @@ export class Checker {
   /** Returns the problem that a check has found, or undefined. */
   probe(check: HealthCheck): Promise<Problem> {
     const run = (): Promise<Problem> =>
-      probe(check, this.autopilot.programs, (service) => this.autopilot.part(Reports).last(service))
+      probe(check, this.autopilot.programs, (service) => this.autopilot.part(Reports).last(service), this.autopilot)
     return kindOf(check).usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

@@ -1,4 +1,5 @@
 import type * as z from 'zod/mini'
+import type {Autopilot} from '../autopilot.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from '../settings/health-check.js'
@@ -27,6 +28,8 @@ export interface CheckMeans {
   /** Programs that are killed when the time of the check is up. */
   readonly programs: Programs
   readonly signal: AbortSignal
+  /** Lets the checks of guests share the login to their hypervisor. */
+  readonly autopilot?: Autopilot | undefined
   /** Returns the last report of a script about a service. */
   lastReport(service: string): Report
 }

@@ -2,6 +2,7 @@ import {command} from './command.js'
 import {compose} from './compose.js'
 import {dns} from './dns.js'
 import {docker} from './docker.js'
+import {guest} from './guest.js'
 import {http} from './http.js'
 import type {CheckKind} from './kind.js'
 import {ping} from './ping.js'
@@ -11,4 +12,16 @@ import {systemd} from './systemd.js'
 import {tcp} from './tcp.js'
 
 /** All kinds of health checks, in the order in which they are offered. */
-export const CHECKS: readonly CheckKind[] = [http, tcp, dns, ping, push, command, systemd, docker, plugin, compose]
+export const CHECKS: readonly CheckKind[] = [
+  http,
+  tcp,
+  dns,
+  ping,
+  push,
+  command,
+  systemd,
+  docker,
+  plugin,
+  compose,
+  guest,
+]

@@ -16,12 +16,14 @@ export async function probe(
   check: HealthCheck,
   programs: Programs,
   lastReport: CheckMeans['lastReport'] = () => ({agoMs: 0, isGood: true}),
+  autopilot?: CheckMeans['autopilot'],
 ): Promise<Problem> {
   return programs.within(check.timeoutMs, (limited, signal) => {
     const late = new Promise<Problem>((resolve) => {
       signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
     })
-    const found = simulate(check, programs) ?? kindOf(check).find(check, {programs: limited, signal, lastReport})
+    const found =
+      simulate(check, programs) ?? kindOf(check).find(check, {programs: limited, signal, lastReport, autopilot})
     return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
   })
 }

@@ -15,6 +15,7 @@ import type {
   ServiceSettings,
 } from '../settings/settings.js'
 import type {Drill} from '../settings/drill.js'
+import type {EsxiHost, EsxiVmSettings} from '../settings/esxi.js'
 import type {HealthCheck} from '../settings/health-check.js'
 import type {UpdateSchedule, UpdateSettings} from '../settings/update.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -56,6 +57,7 @@ function configurationOf(settings: AutopilotSettings): object {
     approved: _approved,
     clusterExport: _service,
     deploy,
+    esxiHosts,
     hasSystemFiles,
     isExportEnabled,
     logFile,
@@ -65,6 +67,7 @@ function configurationOf(settings: AutopilotSettings): object {
   const checks = new Map(monitoring.services.map((service) => [service.name, service]))
   return {
     hypervisor: login === undefined ? {context: context ?? 'current'} : loginOf(login),
+    esxi_hosts: esxiHosts?.map((host) => esxiHostOf(host)),
     timezone: timeZone,
     environment,
     program_timeout: time(programMs),
@@ -97,6 +100,16 @@ function configurationOf(settings: AutopilotSettings): object {
 function loginOf({endpoints, password, username, ...rest}: HypervisorLogin): object {
   assertComplete(rest)
   return {host: endpoints.map((endpoint) => withoutLogin(endpoint)).join(', '), username, password: hidden(password)}
+}
+
+function esxiHostOf({address, fingerprint, name, password, user, ...rest}: EsxiHost): object {
+  assertComplete(rest)
+  return {name, address, user, password: hidden(password), fingerprint}
+}
+
+function esxiVmOf({backupMode, host, restoreDatastore, uuid, vm, ...rest}: EsxiVmSettings): object {
+  assertComplete(rest)
+  return {esxi_host: host.name, vm, uuid, backup_mode: backupMode, restore_datastore: restoreDatastore}
 }
 
 function storageOf(backup: BackupSettings): object {
@@ -218,6 +231,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   const {
     consistency,
     databases,
+    esxi,
     guestName: _name,
     isGone: _isGone,
     container,
@@ -247,6 +261,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     project,
     container,
     domain,
+    ...(esxi && esxiVmOf(esxi)),
     unit,
     plugin: plugin?.name,
     backup_paths: restorePaths ?? paths,

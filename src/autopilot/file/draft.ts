@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {stringify} from 'yaml'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import type {FoundService} from '../hosts/kind.js'
+import type {Declaration, FoundService, HostSetup} from '../hosts/kind.js'
 import {HOSTS} from '../hosts/list.js'
 import type {AutopilotDraft} from '../hosts/proxmox.js'
 import type {Programs} from '../programs/program.js'
@@ -68,6 +68,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
           'guests: all  # VMs and containers, also new ones',
           set('except', except.length === 0 ? undefined : except, '[scratch]'),
         ]),
+    ...declarationLines(declarationsOf(hosted)),
     'services:',
     ...services.flatMap((service) => guestLines(service)),
     ...hostedLines(hosted, new Set(services.map(({name}) => name))).map((line) => `  - ${line}`),
@@ -75,6 +76,18 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     '  #- {name: photos, type: generic, backup_paths: [/srv/photos]}  # needs backup.root, too',
   ]
   return `${lines.join('\n')}\n`
+}
+
+/** Returns what the config file needs besides these services, without duplicates. */
+export function declarationsOf(hosted: readonly FoundService[]): Declaration[] {
+  return [...new Set(hosted.flatMap(({declaration}) => declaration ?? []))]
+}
+
+function declarationLines(declarations: readonly Declaration[]): string[] {
+  return [...new Set(declarations.map(({section}) => section))].flatMap((name) => [
+    `${name}:`,
+    ...declarations.filter(({section}) => section === name).map(({entry}) => `  - ${inline(entry)}`),
+  ])
 }
 
 const BACKEND_REMARKS = {
@@ -142,11 +155,17 @@ export async function servicesOnHosts(
   hosts: readonly string[],
   programs: Programs,
   place: Parameters<typeof pluginOf>[1],
+  setup?: HostSetup,
 ): Promise<Result<ReadonlyMap<string, readonly FoundService[]>, Failure>> {
   const found = new Map<string, readonly FoundService[]>()
   for (const host of hosts) {
     const kind = HOSTS.find(({prefix}) => host.startsWith(prefix))!
-    const services = await kind.find(host.slice(kind.prefix.length), programs, (plugin) => pluginOf({plugin}, place))
+    const services = await kind.find(
+      host.slice(kind.prefix.length),
+      programs,
+      (plugin) => pluginOf({plugin}, place),
+      setup,
+    )
     if (services.isErr()) return err(services.error)
     found.set(host, services.value)
   }

@@ -16,16 +16,19 @@ interface Services {
   readonly keyEnd?: number
 }
 
-/** Adds services to the text of an autopilot file, and leaves all else as it is. */
-export function withServices(before: string, lines: readonly string[]): string {
+/**
+ * Adds services to the text of an autopilot file, and leaves all else as it is.
+ * @param section another top-level list to add the lines to
+ */
+export function withServices(before: string, lines: readonly string[], section = 'services'): string {
   if (lines.length === 0) return before
-  const {items, keyEnd, text} = servicesIn(before)
+  const {items, keyEnd, text} = servicesIn(before, section)
   const [first] = items
   const indent = first === undefined ? `${indentAt(text, keyEnd ?? 0)}  ` : indentAt(text, first.start)
   const end = text.includes('\r\n') ? '\r\n' : '\n'
   const added = lines.map((line) => `${indent}- ${line}${end}`).join('')
   const start = text === '' || text.endsWith('\n') ? text : `${text}${end}`
-  if (keyEnd === undefined) return `${start}services:${end}${added}`
+  if (keyEnd === undefined) return `${start}${section}:${end}${added}`
   const at = nextLine(start, items.at(-1)?.end ?? keyEnd)
   return `${start.slice(0, at)}${added}${start.slice(at)}`
 }
@@ -48,24 +51,27 @@ export function withoutService(before: string, name: string, remark: string): st
   return `${text.slice(0, from)}${indent}# ${remark}${end}${hidden.join('')}${text.slice(to)}`
 }
 
-function servicesIn(text: string): Services {
+function servicesIn(text: string, section = 'services'): Services {
   const document = parseDocument(text, {keepSourceTokens: true, merge: true})
   const root: unknown = document.contents
   if (!isMap(root)) return {text, items: []}
   const global: unknown = root.get('global', true)
-  const map = [root, global].filter((one): one is YAMLMap => isMap(one)).find((one) => one.has('services'))
-  const key = map?.items.find((pair) => isScalar(pair.key) && pair.key.value === 'services')?.key
-  const seq: unknown = map?.get('services', true)
+  const map = [root, global].filter((one): one is YAMLMap => isMap(one)).find((one) => one.has(section))
+  const key = map?.items.find((pair) => isScalar(pair.key) && pair.key.value === section)?.key
+  const seq: unknown = map?.get(section, true)
   if (root.flow === true || map?.flow === true || (isSeq(seq) && seq.flow === true && seq.items.length > 0)) {
     for (const one of [root, map, seq]) if (isMap(one) || isSeq(one)) one.flow = false
-    return servicesIn(document.toString({lineWidth: 0, flowCollectionPadding: false}))
+    return servicesIn(document.toString({lineWidth: 0, flowCollectionPadding: false}), section)
   }
 
   const keyEnd = isScalar(key) ? key.range?.[1] : undefined
   const range = isSeq(seq) ? seq.range : undefined
   // An empty list can only have comments, which stay.
   if (isSeq(seq) && seq.items.length === 0 && range)
-    return servicesIn(`${text.slice(0, range[0])}${text.slice(range[0] + 1, range[1] - 1)}${text.slice(range[1])}`)
+    return servicesIn(
+      `${text.slice(0, range[0])}${text.slice(range[0] + 1, range[1] - 1)}${text.slice(range[1])}`,
+      section,
+    )
   const tokens = isSeq(seq) && seq.srcToken?.type === 'block-seq' ? seq.srcToken.items : []
   const items = (isSeq(seq) ? seq.items : []).flatMap((item, index): Item[] => {
     const dash = tokens[index]?.start.find(({type}) => type === 'seq-item-ind')

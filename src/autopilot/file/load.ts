@@ -25,6 +25,7 @@ import {approvedDigest} from '../../config/project-approval.js'
 import {AUTOPILOT_FILE, isFile} from '../../config/autopilot-files.js'
 import {approvedProject} from '../../config/approved-copy.js'
 import {checkFile, checkService} from './checks.js'
+import {esxiProblems} from './esxi.js'
 import {exportService} from './export-of.js'
 import {unusedExcept} from './guests-of.js'
 import {autopilotSchema, keysAt, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
@@ -163,7 +164,10 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const twice = repeated(settings.services.map(({name}) => name))
   // The place of the backups themselves has a name as well.
   const places = repeated(['backup', ...settings.copies.map(({name}) => name)])
+  const top = {...main.value.global, ...main.value}
+  const written = [...(top.services ?? []), ...more.flatMap((services) => services.unwrapOr([]))]
   const crossed = [
+    ...esxiProblems(top.esxi_hosts ?? [], written),
     ...twice.map((name) => ({message: `there are two services named ${name}`, remedy: remedyForTwo(name, options)})),
     ...places.map((name) => ({message: `there are two places named ${name}`, remedy: 'rename one in backup.copies'})),
     ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
@@ -183,7 +187,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const {guests} = options
   if (areAll || guests === undefined) return ok(settings)
   const unknown = dependencyProblems(settings.monitoring.services)
-  const unused = unusedExcept(guests, {...main.value.global, ...main.value})
+  const unused = unusedExcept(guests, top)
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...uncopied(settings), ...unused]})
 }
 
@@ -305,6 +309,7 @@ function servicesIn(
 }
 
 const REMEDIES = dictionary<string>({
+  address: 'use a host name or IP address without https://, e.g. esx1.lan',
   alert_cooldown: 'use a duration, e.g. 1h',
   backup_paths: 'use absolute paths, e.g. /etc',
   duration: 'use a duration, e.g. 2h',

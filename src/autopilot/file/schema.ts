@@ -32,6 +32,7 @@ import {PACKAGE_MANAGERS} from '../settings/update.js'
 import {KEEP_RULES} from '../../domain/backup/retention.js'
 import {isSchedule} from '../../domain/time/schedule.js'
 import {isTimeZone} from '../../domain/time/zone.js'
+import {esxiHostSchema} from './esxi.js'
 
 /** The schema of the autopilot file. Rules that involve several keys are in `checks.ts`. */
 
@@ -603,6 +604,7 @@ const common = {
     'Proxmox VE cluster that the autopilot manages. `hypervisor: proxmox` is short for `hypervisor: {type: proxmox}`. Default: the cluster of the current context.',
   ),
   hypervisor_host: optional(text, 'Short form of `hypervisor.host`.'),
+  esxi_hosts: optional(listOf(esxiHostSchema), 'ESXi hosts on which the services of type `esxi` run.'),
   timezone: optional(
     z.string().check(z.refine(isTimeZone)),
     'Time zone for all schedules, such as `Europe/Berlin`. Default: the time zone of this machine.',

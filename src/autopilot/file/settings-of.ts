@@ -27,6 +27,7 @@ import {parseDuration} from '../../domain/time/duration.js'
 import {wordsOf} from '../settings/fields.js'
 import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
 import {withLongForm, type LongForm} from './hypervisor.js'
+import {esxiHostOf, esxiVmOf} from './esxi.js'
 import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
 import {pluginOf} from './plugins.js'
 import type {
@@ -69,7 +70,11 @@ export function autopilotSettings(
   const raw = withLongForm({...global, ...top})
   const reading = {...given, commandEnv: secretCommandEnvironment(given.env, raw.environment)}
   const {hypervisor, monitoring, updates} = raw
-  const own = [...(raw.services ?? []), ...more].map((service) => withoutPreset(service))
+  const esxiHosts = raw.esxi_hosts?.map((host) => esxiHostOf(host, reading))
+  const own = [...(raw.services ?? []), ...more].map((service) => ({
+    ...withoutPreset(service),
+    ...defined({esxi: esxiVmOf(service, esxiHosts ?? [])}),
+  }))
   const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
   const guests = guestServices(known, listed, raw)
   const services = [
@@ -88,6 +93,7 @@ export function autopilotSettings(
     ...defined({
       context: hypervisor?.context,
       login,
+      esxiHosts,
       stateDir: raw.state_dir,
       logFile: raw.log_file,
       except: raw.except,

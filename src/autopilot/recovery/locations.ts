@@ -4,6 +4,7 @@ import path from 'node:path'
 import type {Guest} from '../../domain/guest.js'
 import type {Autopilot} from '../autopilot.js'
 import {lostWithAny} from '../catalog/survival.js'
+import {esxiHostname, type EsxiHost} from '../settings/esxi.js'
 import {HERE, HOME, hostLocation, repositoryHost, shareServer, type Location} from '../settings/location.js'
 import {
   guestSelector,
@@ -43,6 +44,7 @@ export class Locations {
   }
 
   ofService(service: ServiceSettings): Location {
+    if (service.esxi !== undefined) return this.#ofEsxiHost(service.esxi.host)
     if (!isInCluster(service))
       return service.host === undefined ? this.here : this.ofHost(service.host.destination.replace(/^.*@/, ''))
     const guest = this.guestOf(service)
@@ -93,6 +95,11 @@ export class Locations {
     return lostWithAny([named, ...sharing])
   }
 
+  #ofEsxiHost(host: EsxiHost): Location {
+    const location = hostLocation(esxiHostname(host))
+    return {...location, with: [...new Set([host.name, ...location.with])]}
+  }
+
   #ofName(name: string): Location {
     const {guests, nodes, storages} = this.cluster
     if (name === HERE) return this.here
@@ -121,14 +128,15 @@ export class Locations {
     return locations
   }
 
-  /** A machine such as a NAS may be a guest of the cluster. It then also depends on its node and the storages of its disks. */
+  /** A machine such as a NAS may be a guest itself. It then also depends on its host and the storages of its disks. */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
     const matching = guests.filter((guest) =>
       names.some((name) => name === guest.name || configs.get(guest)?.addresses.includes(name)),
     )
     const needed = matching.flatMap((guest) => [guest.node, ...(configs.get(guest)?.storages ?? [])])
-    return {...location, with: [...location.with, ...needed]}
+    const vms = this.autopilot.settings.services.flatMap(({esxi}) => (esxi && names.includes(esxi.vm) ? esxi : []))
+    return {...location, with: [...location.with, ...needed, ...vms.flatMap(({host}) => this.#ofEsxiHost(host).with)]}
   }
 }
 

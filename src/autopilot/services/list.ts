@@ -1,6 +1,7 @@
 import type {ServiceSettings} from '../settings/settings.js'
 import {clusterExport} from './cluster-export.js'
 import {compose} from './compose.js'
+import {esxi} from './esxi.js'
 import {generic} from './generic.js'
 import {lxc, vm} from './guest.js'
 import {host} from './host.js'
@@ -10,7 +11,7 @@ import {plugin} from './plugin.js'
 import {systemd} from './systemd.js'
 
 /** All kinds of services, in the order in which they are offered. */
-export const SERVICES: readonly ServiceKind[] = [vm, lxc, host, compose, libvirt, systemd, generic, plugin]
+export const SERVICES: readonly ServiceKind[] = [vm, lxc, host, compose, libvirt, esxi, systemd, generic, plugin]
 
 export function kindOf({type}: Pick<ServiceSettings, 'type'>): ServiceKind {
   return [...SERVICES, clusterExport].find((kind) => kind.type === type)!

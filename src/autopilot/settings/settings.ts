@@ -4,6 +4,7 @@ import type {Retention} from '../../domain/backup/retention.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {Consistency, DeclaredDatabase} from './database.js'
+import type {EsxiHost, EsxiVmSettings} from './esxi.js'
 import type {Drill} from './drill.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from './health-check.js'
@@ -61,6 +62,8 @@ export interface ServiceSettings {
   readonly plugin?: Plugin
   /** Name of the virtual machine in libvirt. Only for `libvirt`. */
   readonly domain?: string
+  /** The VM and its host. Only for `esxi`. */
+  readonly esxi?: EsxiVmSettings
   /** Name of the systemd unit. Only for `systemd`. */
   readonly unit?: string
   /** Shell commands that run on the host before and after its files are read. Not for guests. */
@@ -217,6 +220,7 @@ export interface AutopilotSettings {
   readonly approved?: ApprovedProject
   readonly context?: string
   readonly login?: HypervisorLogin
+  readonly esxiHosts?: readonly EsxiHost[]
   readonly timeZone: string
   readonly stateDir?: string
   readonly logFile?: string

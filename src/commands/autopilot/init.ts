@@ -5,7 +5,7 @@ import {currentContext} from '../../autopilot/cli/cluster-context.js'
 import {chooseBackend, passwordLines} from '../../autopilot/cli/init/backend.js'
 import {channelsOf, copiesOf, topicOf} from '../../autopilot/cli/init/choices.js'
 import {InitCommand} from '../../autopilot/cli/init/command.js'
-import {answerFlags} from '../../autopilot/cli/init/flags.js'
+import {answerFlags, esxiFlags} from '../../autopilot/cli/init/flags.js'
 import {draftText} from '../../autopilot/file/draft.js'
 import {existingText, newAutopilotFile} from '../../autopilot/file/load.js'
 import {AutopilotInventory} from '../../autopilot/hosts/proxmox.js'
@@ -27,14 +27,16 @@ export default class AutopilotInit extends InitCommand {
       command: '<%= config.bin %> <%= command.id %> --yes --storage nas --notify phone',
     },
     '<%= config.bin %> <%= command.id %> --host root@docker1 --host localhost',
+    '<%= config.bin %> <%= command.id %> --host esxi:esx1.lan --root /mnt/backups',
     '<%= config.bin %> <%= command.id %> --file ./homelab-autopilot.yaml',
   ]
   static override flags = {
     ...answerFlags,
     host: textsFlag(
-      'Add the Compose projects, Docker containers and libvirt VMs found on this SSH host. Pass localhost as the host to scan this machine. Can be repeated.',
+      'Add the Compose projects, Docker containers and libvirt VMs found on this SSH host. Pass localhost as the host to scan this machine, or esxi:[USER@]ADDRESS for the VMs of an ESXi host. Can be repeated.',
       'HOST',
     ),
+    ...esxiFlags,
     replace: Flags.boolean({
       description: 'Write a new autopilot config file for the current cluster, and keep a copy of the old file.',
     }),
@@ -45,7 +47,7 @@ export default class AutopilotInit extends InitCommand {
     const {flags} = await this.parse(AutopilotInit)
     const {environment} = this
     const file = newAutopilotFile(environment, this.file)
-    const hosted = await this.onHosts(file, flags.host ?? [])
+    const hosted = await this.onHosts(file, flags.host ?? [], flags)
     const before = flags.replace ? undefined : existingText(file)
     const [answer] = Object.keys(answerFlags).filter((name) => (flags[name as keyof typeof flags] ?? false) !== false)
     if (before !== undefined && answer !== undefined) {

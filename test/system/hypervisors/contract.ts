@@ -22,6 +22,8 @@ export interface HypervisorFixture {
   readonly host: string
   /** Settings to add to the `backup` section. By default, backups go to an archive folder, and copies to a restic repository. */
   readonly backup?: object
+  /** Further top-level sections of the config file. */
+  readonly config?: object
   /** Environment variables for the commands. */
   readonly env?: Readonly<Record<string, string>>
   /** What a passed restore test proves: that the guest has booted, or only that its files match. */
@@ -99,6 +101,7 @@ export function hypervisorContract(title: string, start: StartFixture): void {
       const copies = [{name: 'attic', repository: at('attic'), place: 'attic', schedule: 'sun 05:00'}]
       const config = {
         backup: {root: at('backups'), backend: 'files', export_cluster: false, copies, ...fixture.backup},
+        ...fixture.config,
         monitoring: {failure_threshold: 1, timeout: '2m'},
         services: [{...fixture.service, ...service}],
       }

@@ -606,6 +606,7 @@ describe('dashboard', () => {
   it('shows every section of the config file on the Configuration page, without secrets', async () => {
     const file: RawCommon = {
       hypervisor: {host: 'pve1', username: 'root@pam', password: 'secret-1'} as RawCommon['hypervisor'],
+      esxi_hosts: [{name: 'esx1', address: 'esx1.lan', password: 'secret-8'}],
       timezone: 'UTC',
       environment: ['PGHOST'],
       program_timeout: '3h',
@@ -627,6 +628,7 @@ describe('dashboard', () => {
       services: [
         {name: 'wiki', type: 'generic', pre: 'dump -p secret-6', update: {strategy: 'script', command: 'up secret-7'}},
         {name: 'retired', type: 'vm', enabled: false},
+        {name: 'nas', type: 'esxi'},
       ],
       drills: [{name: 'fire'}],
     }
@@ -636,7 +638,8 @@ describe('dashboard', () => {
     app = dashboard(newAutopilot({settings, state, health}), site)
     const page = await read('/configuration')
     expect([...page.matchAll(/<b>(\w+):<\/b>/g)].map(([, key]) => key)).to.have.members(sections)
-    for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired']) expect(page).to.contain(value)
+    for (const value of ['attic', 'sun 05:00', 'mode: apply', 'tag=test', 'retired', 'esxi_host: esx1'])
+      expect(page).to.contain(value)
     expect(page).not.to.contain('secret-')
   })
 

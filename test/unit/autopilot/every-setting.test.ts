@@ -23,6 +23,8 @@ interface Schema {
 const TEXTS = [
   ...['elsewhere', '/srv/elsewhere', '17m', '05:17', 'America/Lima', '99900-99909', 'root@elsewhere', '17M'],
   ...['https://elsewhere.lan/a', 'elsewhere:17', 'ELSEWHERE', 'backup_failed'],
+  '50178c2a-1d2e-4f3a-9b4c-5d6e7f8a9b17',
+  '17'.repeat(32),
 ]
 
 /** What the settings of an object depend on. Each of them must have an effect, or give a warning, with all of these. */
@@ -34,7 +36,7 @@ const CONTEXTS: Readonly<Record<string, readonly object[]>> = {
   '.services': SERVICES.map(({type}) => ({
     ...{name: 'one', type},
     ...(type === 'docker' && {compose: '/srv/one'}),
-    ...(type === 'plugin' && {plugin: 'one'}),
+    ...(type.startsWith('plugin') && {plugin: 'one'}),
   })),
   '.services.health_checks(http)': [{url: 'https://one.lan'}],
   '.services.restore_testing.health_checks(http)': [{url: 'https://one.lan'}],
@@ -42,6 +44,8 @@ const CONTEXTS: Readonly<Record<string, readonly object[]>> = {
 }
 /** Keys that have only one value, or belong to a channel: those are sent by test/system/notifications.test.ts. */
 const isElsewhere = (name: string): boolean => name === '.hypervisor.type' || /^\.notifications\(/.test(name)
+/** An ESXi host without a password is invalid, so there is no file to compare with. test/system/esxi logs in with it. */
+const isRequiredSecret = (name: string): boolean => name.startsWith('.esxi_hosts.password')
 
 /** Returns values of a schema, the simplest ones first. */
 function valuesOf(schema: Schema): unknown[] {
@@ -101,7 +105,7 @@ function inert(schema: Schema, path: string, place: Place): string[] {
   const [base] = valuesOf(schema) as object[]
   return Object.entries(properties).flatMap(([key, inner]) => {
     const name = `${at}.${key}`
-    if (isElsewhere(name)) return []
+    if (isElsewhere(name) || isRequiredSecret(name)) return []
     if (JSON.stringify(inner).includes('"properties"'))
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
     return (CONTEXTS[at] ?? [{}]).flatMap((context) => {
@@ -118,5 +122,6 @@ function inert(schema: Schema, path: string, place: Place): string[] {
 it('every setting of the autopilot file has an effect, or gives a warning', () => {
   const {global: _, ...properties} = (autopilotJsonSchema() as Schema).properties!
   const services = [{name: 'first', type: 'generic', backup_paths: ['/srv/first']}]
-  expect(inert({type: 'object', properties}, '', (value) => ({services, ...(value as object)}))).to.deep.equal([])
+  const base = {services, esxi_hosts: [{name: 'esx1', address: 'esx1.lan'}]}
+  expect(inert({type: 'object', properties}, '', (value) => ({...base, ...value}))).to.deep.equal([])
 })

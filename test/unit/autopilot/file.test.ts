@@ -98,7 +98,7 @@ describe('the autopilot file', () => {
       'two services named one',
     )
     expect(await problems('', {'a.yaml': 'name: one\ntype: vmm'})).to.deep.equal([
-      '2:1 type: is not valid (use vm, lxc, host, docker, libvirt, systemd, generic, plugin, caddy or nginx-proxy-manager)',
+      '2:1 type: is not valid (use vm, lxc, host, docker, libvirt, esxi, systemd, generic, plugin, caddy or nginx-proxy-manager)',
     ])
   })
 

@@ -170,6 +170,7 @@ describe('the documented defaults', () => {
   /** Contains every map that has a key with a default, and sets none of these keys. */
   const sample = () => ({
     hypervisor: {cluster: {nodes: [{host: 'pve1'}, {host: 'pve2'}]}},
+    esxi_hosts: [{name: 'esx1', address: 'esx1.lan'}],
     backup: {
       copies: [{name: 'usb', root: '/mnt/usb'}],
       destinations: [{type: 'nfs', path: '/mnt/nas'}],

@@ -92,6 +92,7 @@ const OMISSION_TESTS: Readonly<Record<string, string>> = {
   generic: 'fails for a path that is missing before, or after, the tree is read',
   docker: 'consists of its folder, volumes and mounts, wherever links lead',
   libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
+  esxi: 'a backup follows disks into subfolders and other datastores, and lists those that it leaves out',
   plugin: 'is everything if a plugin succeeds without writing a file',
 }
 

@@ -21,7 +21,7 @@ export interface Given {
 type Channels = NonNullable<DraftChoices['channels']>
 
 /** Keeps a secret in a file of its own, so that the autopilot file can be shown. Returns the path. */
-function keepSecret(name: string, value: string, environment: AppEnvironment): string {
+export function keepSecret(name: string, value: string, environment: AppEnvironment): string {
   const file = path.join(secretsFolder(environment), name)
   fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
   replaceFile(file, `${value}\n`, environment.unique())

@@ -11,10 +11,11 @@ import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {lackText} from '../../estimate/room.js'
 import {StorageEstimates} from '../../estimate/storage.js'
-import {draftText, servicesOnHosts} from '../../file/draft.js'
+import {declarationsOf, draftText, inline, servicesOnHosts} from '../../file/draft.js'
+import {withServices} from '../../file/edit.js'
 import {existingText, newAutopilotFile, writeAutopilotFile} from '../../file/load.js'
 import {refreshText} from '../../file/refresh.js'
-import type {FoundService} from '../../hosts/kind.js'
+import type {FoundService, HostSetup} from '../../hosts/kind.js'
 import {AutopilotInventory} from '../../hosts/proxmox.js'
 import {programEnvironment} from '../../programs/environment.js'
 import {Programs} from '../../programs/program.js'
@@ -31,9 +32,12 @@ import {sendTestMessage} from '../test-message.js'
 import {capacityLine} from './backend.js'
 import type {Given, Topic} from './choices.js'
 import {proposeDatabases} from './databases.js'
+import {esxiLogin, type EsxiFlags} from './esxi-login.js'
 import {uncoveredData} from '../../services/uncovered.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {spaceFor, type Surroundings} from './space.js'
+
+type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
 
 /** Questions that have no flag themselves, with that of the question after them. */
 const LEADS_TO = dictionary<string>({'?guests': '--except', '?copy': '--copy-to'})
@@ -109,15 +113,30 @@ export abstract class InitCommand extends AutopilotCommand {
   }
 
   /** Finds the services on hosts for `--host`. */
-  protected async onHosts(file: string, hosts: readonly string[]): Promise<readonly FoundService[]> {
+  protected async onHosts(file: string, hosts: readonly string[], flags: HostFlags): Promise<readonly FoundService[]> {
     const place = {file, uid: this.environment.uid}
     const isSimulator = hosts.length > 0 && (await this.usesSimulator())
     const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
     const programs = this.programs.withSimulation(() => simulated)
-    const found = await this.unwrap(servicesOnHosts(hosts, programs, place))
+    const setup = await this.hostSetup(file, hosts.length > 0 && !flags.replace, flags)
+    const found = await this.unwrap(servicesOnHosts(hosts, programs, place, setup))
     for (const [host, services] of found)
       if (services.length === 0) this.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
     return this.withDatabases(file, [...found.values()].flat(), programs)
+  }
+
+  /** @param usesFile true if the hosts in an existing config file keep their logins */
+  private async hostSetup(file: string, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
+    const {environment, prompt, runtime, signal} = this
+    const existing = usesFile && existingText(file) !== undefined ? await this.unwrap(this.load({file})) : undefined
+    const hosts = [...(existing?.esxiHosts ?? [])]
+    const note = (text: string): void => this.note(text)
+    return {
+      clock: runtime,
+      signal,
+      esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal}),
+      warn: (text) => this.warning(text),
+    }
   }
 
   /** Says which databases the services have, and adds the setting that some of them need. */
@@ -213,7 +232,9 @@ export abstract class InitCommand extends AutopilotCommand {
       ? await this.unwrap((await this.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))
       : {added: [], gone: []}
     const isValid = async (text: string): Promise<boolean> => (await this.load({file, text})).isOk()
-    const {added, gone, needed, text} = await refreshText(before, changes, newOnHosts(settings, hosted), isValid)
+    let declared = before
+    for (const {entry, section} of declarationsOf(hosted)) declared = withServices(declared, [inline(entry)], section)
+    const {added, gone, needed, text} = await refreshText(declared, changes, newOnHosts(settings, hosted), isValid)
     for (const name of needed)
       await this.warning(`${name} was deleted from the cluster, but other settings in ${file} need it, e.g. depends_on`)
     await this.write(file, text)

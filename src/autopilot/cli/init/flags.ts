@@ -1,6 +1,15 @@
 import {Flags} from '@oclif/core'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 
+/** The flags for the login to the ESXi hosts of `--host`. */
+export const esxiFlags = {
+  'esxi-fingerprint': textsFlag(
+    'Trust the ESXi host whose TLS certificate has this SHA-256 fingerprint. Can be repeated.',
+    'FINGERPRINT',
+  ),
+  'esxi-password-file': textFlag('Read the password for new ESXi hosts from this file.', 'FILE'),
+}
+
 /** The flags that answer the questions of `autopilot init`. */
 export const answerFlags = {
   except: textsFlag(

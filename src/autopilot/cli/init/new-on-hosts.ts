@@ -8,7 +8,7 @@ export function newOnHosts(
   {services, skipped}: AutopilotSettings,
   hosted: readonly FoundService[],
 ): readonly {readonly name: string; readonly line: string}[] {
-  const found = hosted.filter((one) => !services.some((service) => isSame(service, one)))
+  const found = hosted.filter((one) => !services.some((service) => one.matches?.(service) ?? isSame(service, one)))
   const names = new Set([...services, ...skipped].map(({name}) => name))
   const before = names.size
   return hostedLines(found, names).map((line, index) => ({line, name: [...names][before + index] ?? ''}))

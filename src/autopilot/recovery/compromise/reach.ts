@@ -2,6 +2,7 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import type {Autopilot} from '../../autopilot.js'
 import type {Receipt} from '../../catalog/records.js'
 import {whyNotImmutable} from '../../jobs/immutability.js'
+import {esxiHostname} from '../../settings/esxi.js'
 import {HERE, hostLocation, repositoryHost, withoutLogin} from '../../settings/location.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {copyTargets, destinationsOf, type Target} from '../../settings/target.js'
@@ -56,6 +57,9 @@ export class Reach {
       (other) => other.host !== undefined && isThere(other.host.destination.replace(/^.*@/, '')),
     )
     if (service !== undefined) return {reason: `the SSH login of ${service.name} reaches the server of ${name}`}
+    const {esxiHosts = []} = autopilot.settings
+    const esxi = esxiHosts.find((other) => isThere(other.name) || isThere(esxiHostname(other)))
+    if (esxi !== undefined) return {reason: `the login to the ESXi host ${esxi.name} reaches the server of ${name}`}
     const otherStorage = storages.find(({options, type}) => {
       const isSameLogin = type === 'pbs' && storage !== undefined && options['username'] === storage.options['username']
       return options['server'] !== undefined && isThere(String(options['server'])) && !isSameLogin
@@ -68,9 +72,9 @@ export class Reach {
     if (other !== undefined) return {reason: `the login of ${other.name} reaches the server of ${name}`}
 
     // The API does not tell the addresses of most guests.
-    if (nodes.length === 0 || address.isElsewhere || place !== undefined) return undefined
+    if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
-      reason: `${name} may be served by the cluster; if it is a separate machine, set its place`,
+      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its place`,
       isUncertain: true,
     }
   }

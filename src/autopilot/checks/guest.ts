@@ -1,0 +1,21 @@
+import type {Autopilot} from '../autopilot.js'
+import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
+import type {CheckKind, Problem} from './kind.js'
+
+/** The built-in check of a guest whose hypervisor is asked through its driver, which the checks may not import. */
+export interface GuestCheck {
+  readonly type: 'guest'
+  readonly guest: string
+  /** Name or address of the hypervisor. */
+  readonly server: string
+  readonly findProblem: (autopilot: Autopilot, signal: AbortSignal) => Promise<Problem>
+}
+
+export const guest: CheckKind = {
+  type: 'guest',
+  description: 'The health check passes if the hypervisor reports that the guest is running.',
+  serverOf: ({server}: GuestCheck & HealthCheck) => server,
+  targetOf: (check: GuestCheck & HealthCheck) => `${check.guest} on ${check.server}`,
+  find: async ({findProblem}: GuestCheck & HealthCheck, {autopilot, signal}) =>
+    autopilot === undefined ? `${CANNOT_CHECK}no connection to the hypervisor` : findProblem(autopilot, signal),
+}

@@ -1,0 +1,88 @@
+import path from 'node:path'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import type {Prompt} from '../../../cli/terminal/prompt.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {resolveSecret} from '../../../config/resolve-secret.js'
+import {fail} from '../../../domain/failure.js'
+import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
+import {parseIp} from '../../../domain/text/ip-address.js'
+import type {Async} from '../../catalog/payload.js'
+import type {EsxiLogin} from '../../hosts/kind.js'
+import {esxiHostname, esxiUrl, type EsxiHost} from '../../settings/esxi.js'
+import {validName} from '../../settings/known-guest.js'
+import {keepSecret} from './choices.js'
+
+export interface EsxiFlags {
+  readonly 'esxi-fingerprint'?: readonly string[] | undefined
+  readonly 'esxi-password-file'?: string | undefined
+}
+
+interface Setup {
+  readonly environment: AppEnvironment
+  readonly flags: EsxiFlags
+  /** The hosts of the config file. New ones are added. */
+  readonly hosts: EsxiHost[]
+  readonly prompt: Prompt
+  readonly signal: AbortSignal
+  note(text: string): void
+}
+
+/**
+ * Returns the login to an ESXi host. For a new host, the user has to accept its certificate before the password is read.
+ * @param target `[USER@]ADDRESS`, or the name of a host in the config file
+ */
+export function esxiLogin(target: string, setup: Setup): Async<EsxiLogin> {
+  const {environment, flags, hosts, prompt, signal} = setup
+  const [, user = 'root', address = ''] = /^(?:(.+)@)?([^@]*)$/.exec(target) ?? []
+  return safeTry(async function* () {
+    const known = hosts.find((host) => host.address === address || host.name === address)
+    if (known !== undefined) return ok({host: known, declare: () => undefined})
+    if (esxiUrl(address) === null || user.includes(':'))
+      return fail('usage', '--host: the address of the ESXi host is invalid', {hint: 'Use esxi:[USER@]HOST[:PORT]'})
+
+    const fingerprint = yield* acceptedFingerprint(address, setup)
+    const given = flags['esxi-password-file']
+    const file = given === undefined ? undefined : path.resolve(environment.cwd, given)
+    const password = yield* file === undefined
+      ? prompt.secret(`Password of ${user} at ${address}:`, '--esxi-password-file')
+      : resolveSecret({kind: 'file', path: file}, {env: environment.env, uid: environment.uid, signal})
+    const name = unusedName(address, hosts)
+    const host = {name, address, user, fingerprint, password: () => okAsync(password)}
+    hosts.push(host)
+    const declare: EsxiLogin['declare'] = () => {
+      const secretName = validName(`esxi-${user}-${address}`, 'esxi')
+      const passwordFile = file ?? keepSecret(secretName, password.reveal(), environment)
+      return {section: 'esxi_hosts', entry: {name, address, user, password_file: passwordFile, fingerprint}}
+    }
+    return ok({host, declare})
+  })
+}
+
+/** `--yes` never accepts a certificate, because the password of root depends on it. */
+function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Setup): Async<string> {
+  const expected = flags['esxi-fingerprint'] ?? []
+  return safeTry(async function* () {
+    const invalid = expected.find((text) => normalizeFingerprint(text) === undefined)
+    if (invalid !== undefined) return fail('usage', `--esxi-fingerprint: "${invalid}" is not a SHA-256 fingerprint`)
+    const {fingerprintAt} = await import('../../hypervisors/esxi/api/http.js')
+    const actual = yield* fingerprintAt(address, signal)
+    if (expected.some((text) => normalizeFingerprint(text) === actual)) return ok(actual)
+
+    const found = `the certificate of ${address} has the SHA-256 fingerprint ${actual}`
+    const compare = 'Compare it with the one on the console of the host, under View Support Information'
+    if (expected.length > 0) return fail('certificate-changed', `${found}, not the expected one`, {hint: compare})
+    if (!prompt.possible)
+      return fail('certificate-untrusted', found, {hint: `${compare}. Then add: --esxi-fingerprint ${actual}`})
+    note(`${found}\n${compare}`)
+    const isTrusted = yield* prompt.confirm('Trust this certificate?', '--esxi-fingerprint')
+    return isTrusted ? ok(actual) : fail('certificate-untrusted', `the certificate of ${address} was not accepted`)
+  })
+}
+
+function unusedName(address: string, hosts: readonly EsxiHost[]): string {
+  const hostname = esxiHostname({address})
+  const plain = parseIp(hostname) === undefined ? validName(hostname.split('.')[0]!, 'esxi') : 'esxi'
+  let name = plain
+  for (let count = 2; hosts.some((host) => host.name === name); count++) name = `${plain}-${count}`
+  return name
+}

@@ -1,0 +1,134 @@
+import {posix} from 'node:path'
+import {err, ok, safeTry} from 'neverthrow'
+import type {Async} from '../../../catalog/payload.js'
+import {DATACENTER, type Esxi} from './client.js'
+import {isFault, type Ref} from './soap.js'
+
+/** A file or folder, which the API writes as `[datastore1] web/web.vmx`. */
+export interface DatastorePath {
+  readonly datastore: string
+  readonly path: string
+}
+
+export interface Datastore {
+  readonly name: string
+  readonly browser: Ref | undefined
+  readonly freeBytes: number
+  readonly isAccessible: boolean
+  /** The folders under which the host mounts it, without a trailing slash: by its UUID first, then by its name. */
+  readonly mounts: readonly string[]
+}
+
+export function parsePath(text: string | undefined): DatastorePath | undefined {
+  const [, datastore, path] = /^\[([^\]]+)\] ?(.+)$/.exec(text ?? '') ?? []
+  return datastore === undefined || path === undefined ? undefined : {datastore, path}
+}
+
+export function formatPath({datastore, path}: DatastorePath): string {
+  return `[${datastore}] ${path}`
+}
+
+export function childOf({datastore, path}: DatastorePath, name: string): DatastorePath {
+  return {datastore, path: `${path}/${name}`}
+}
+
+export function folderOf({datastore, path}: DatastorePath): DatastorePath {
+  return {datastore, path: posix.dirname(path)}
+}
+
+/** Resolves a name in a `.vmx` file or a disk descriptor. Returns undefined if it does not lead into a datastore. */
+export function resolvePath(
+  name: string,
+  from: DatastorePath,
+  datastores: readonly Datastore[],
+): DatastorePath | undefined {
+  if (!name.startsWith('/')) {
+    const path = posix.join(posix.dirname(from.path), name)
+    return path.split('/')[0] === '..' ? undefined : {datastore: from.datastore, path}
+  }
+
+  const absolute = posix.normalize(name)
+  for (const datastore of datastores) {
+    const mount = datastore.mounts.find((folder) => absolute.startsWith(`${folder}/`))
+    if (mount !== undefined) return {datastore: datastore.name, path: absolute.slice(mount.length + 1)}
+  }
+
+  return undefined
+}
+
+/** Returns the absolute path with which a `.vmx` file refers to a file outside of its own folder. */
+export function hostPath({datastore, path}: DatastorePath, datastores: readonly Datastore[]): string {
+  const mount = datastores.find(({name}) => name === datastore)?.mounts[0] ?? `/vmfs/volumes/${datastore}`
+  return `${mount}/${path}`
+}
+
+export function listDatastores(esxi: Esxi): Async<readonly Datastore[]> {
+  return esxi.list('Datastore', ['summary', 'browser']).map((objects) =>
+    objects.map(({values}) => {
+      const summary = values.get('summary')
+      const name = summary?.textAt('name') ?? ''
+      const byUuid = /\/vmfs\/volumes\/[^/]+/.exec(summary?.textAt('url') ?? '') ?? []
+      return {
+        name,
+        browser: values.get('browser')?.ref,
+        freeBytes: Number(summary?.textAt('freeSpace')),
+        isAccessible: summary?.textAt('accessible') === 'true',
+        mounts: [...byUuid, `/vmfs/volumes/${name}`],
+      }
+    }),
+  )
+}
+
+/** Returns the files and folders at the top of all accessible datastores whose names match a pattern with `*`. */
+export function findAtTop(esxi: Esxi, pattern: string): Async<readonly DatastorePath[]> {
+  return safeTry(async function* () {
+    const found: DatastorePath[] = []
+    for (const {browser, isAccessible, name} of yield* listDatastores(esxi)) {
+      if (!isAccessible || browser === undefined) continue
+      const result = yield* esxi.task({
+        action: `list datastore ${name}`,
+        method: 'SearchDatastore_Task',
+        target: browser,
+        parameters: {datastorePath: `[${name}]`, searchSpec: {matchPattern: pattern}},
+      })
+      for (const file of result?.all('file') ?? []) found.push({datastore: name, path: file.textAt('path') ?? ''})
+    }
+
+    return ok(found)
+  })
+}
+
+/** Creates a folder whose parent exists. Fails with `already-exists`, so that nothing is ever written into a foreign folder. */
+export function makeFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> {
+  const name = formatPath(folder)
+  const parameters = {name, datacenter: DATACENTER, createParentDirectories: false}
+  return esxi
+    .manager('fileManager')
+    .andThen((target) => esxi.call({action: `create ${name}`, method: 'MakeDirectory', target, parameters}))
+}
+
+/** Deletes a folder with its contents, if it exists. */
+export function deleteFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> {
+  const name = formatPath(folder)
+  const parameters = {name, datacenter: DATACENTER}
+  return esxi
+    .manager('fileManager')
+    .andThen((target) => esxi.task({action: `delete ${name}`, method: 'DeleteDatastoreFile_Task', target, parameters}))
+    .orElse((failed) => (isFault(failed, 'FileNotFound') ? ok(undefined) : err(failed)))
+}
+
+/** Copies a disk together with its parents into one thin disk, as `vmkfstools -i SOURCE -d thin TARGET` does. */
+export function copyAsThinDisk(esxi: Esxi, source: DatastorePath, copy: DatastorePath): Async<unknown> {
+  const parameters = {
+    sourceName: formatPath(source),
+    sourceDatacenter: DATACENTER,
+    destName: formatPath(copy),
+    destDatacenter: DATACENTER,
+    // The API requires an adapter type, but the controller in the `.vmx` file decides what the guest sees.
+    destSpec: {$type: 'VirtualDiskSpec', diskType: 'thin', adapterType: 'lsiLogic'},
+  }
+  const action = `create the thin disk ${formatPath(copy)}`
+  return esxi
+    .manager('virtualDiskManager')
+    .andThen((target) => esxi.task({action, method: 'CopyVirtualDisk_Task', target, parameters}))
+}

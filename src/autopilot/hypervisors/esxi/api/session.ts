@@ -1,0 +1,164 @@
+import type {IncomingMessage} from 'node:http'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {redact} from '../../../../domain/text/redact.js'
+import type {Secret} from '../../../../domain/text/secret.js'
+import type {Clock} from '../../../../domain/time/clock.js'
+import {withTimeLimit} from '../../../../domain/time/time-limit.js'
+import {NodeLimit} from '../../../../services/operation/node-limit.js'
+import {withCleanup, type Async} from '../../../catalog/payload.js'
+import type {EsxiHost} from '../../../settings/esxi.js'
+import {readBody, send, type HttpRequest} from './http.js'
+import {decodeReply, encodeCall, isFault, Ref, soapFailure, type Parameters, type XmlNode} from './soap.js'
+
+/** The oldest API version that has `VirtualTPM`. The host reports a device that the version lacks as a `VirtualDevice`. */
+const API_VERSION = 'urn:vim25/6.7'
+const BUSY_PAUSES_MS = [500, 2000, 10_000, 30_000, 60_000, 60_000]
+/** By default, ESXi locks an account for 15 minutes after five wrong passwords. Health checks would keep it locked. */
+const LOGIN_PAUSE_MS = 20 * 60_000
+const LOGOUT_MS = 10_000
+
+export interface Login {
+  readonly cookie: string
+  /** The `ServiceContent`, which names the managers of the host. */
+  readonly content: XmlNode
+}
+
+export interface SoapCall {
+  /** For messages: `start web`. */
+  readonly action: string
+  readonly method: string
+  readonly target: Ref
+  readonly parameters?: Parameters
+}
+
+/** The login to one host. Operations that overlap share it, and the last one logs out. */
+export class Session {
+  /** Two calls and two transfers make four requests at once, which is also the limit of the importer of Proxmox VE. */
+  readonly #limit = new NodeLimit(2)
+  #users = 0
+  #login: Async<Login> | undefined
+  #rejected: {readonly password: Secret; readonly until: number; readonly failed: Failure} | undefined
+
+  constructor(
+    readonly host: EsxiHost,
+    readonly clock: Clock,
+  ) {}
+
+  /** Keeps the login for as long as `work` takes. */
+  hold<T>(work: () => Async<T>): Async<T> {
+    this.#users++
+    return withCleanup(work(), async () => {
+      if (--this.#users === 0) await this.#logOut()
+    })
+  }
+
+  /** Runs a backup or a restore once the host has capacity for it. */
+  transfer<T>(work: () => Async<T>): Async<T> {
+    return new ResultAsync(this.#limit.run('transfers', work))
+  }
+
+  /** Runs `work` with a login, and once more with a new one if the session has expired. */
+  authenticated<T>(signal: AbortSignal | undefined, work: (login: Login) => Async<T>): Async<T> {
+    const first = this.#current(signal)
+    return first.andThen(work).orElse((failed) => {
+      // The shared login may have been started by a health check, which has since run out of time.
+      const isCutShort = failed.kind === 'interrupted' && signal?.aborted !== true
+      if (!isCutShort && !isFault(failed, 'NotAuthenticated')) return err(failed)
+      if (this.#login === first) this.#login = undefined
+      return this.#current(signal).andThen(work)
+    })
+  }
+
+  /** Sends a request, and repeats it after a 503, with which the host says that it has not acted on it. */
+  request(request: HttpRequest, signal: AbortSignal | undefined): Async<IncomingMessage> {
+    const {clock, host} = this
+    const pauses = typeof request.body === 'object' ? [] : BUSY_PAUSES_MS
+    return safeTry(async function* () {
+      for (let attempt = 0; ; attempt++) {
+        const response = yield* send(host, request, signal)
+        if (response.statusCode !== 503) return ok(response)
+        response.destroy()
+        const pauseMs = pauses[attempt]
+        if (pauseMs === undefined) return fail('unreachable', `${host.name} is too busy to answer (HTTP 503)`)
+        await clock.sleep(pauseMs, signal)
+      }
+    })
+  }
+
+  /** Calls a method, and returns its response element together with the session cookie. */
+  soap(
+    {action, method, parameters = {}, target}: SoapCall,
+    cookie: string,
+    signal: AbortSignal | undefined,
+  ): Async<{readonly reply: XmlNode; readonly cookie: string}> {
+    const {host} = this
+    const headers = {
+      'Content-Type': 'text/xml; charset=utf-8',
+      SOAPAction: API_VERSION,
+      ...(cookie && {Cookie: cookie}),
+    }
+    const request = {method: 'POST', path: '/sdk', headers, body: encodeCall(method, target, parameters)} as const
+    const exchange = () =>
+      this.request(request, signal).andThen((response) =>
+        readBody(host, response, signal).andThen((body) => {
+          const reply = decodeReply(body.toString())
+          if (reply?.name === 'Fault') return err(soapFailure(action, reply))
+          if (reply === undefined || response.statusCode !== 200)
+            return fail('protocol-error', `${host.address} does not answer like ESXi (HTTP ${response.statusCode})`)
+          const cookies = response.headers['set-cookie'] ?? []
+          const renewed = cookies.find((line) => line.startsWith('vmware_soap_session='))?.split(';')[0]
+          return ok({reply, cookie: renewed ?? cookie})
+        }),
+      )
+    return new ResultAsync(this.#limit.run('calls', exchange))
+  }
+
+  #current(signal: AbortSignal | undefined): Async<Login> {
+    this.#login ??= this.#logIn(signal).orTee(() => (this.#login = undefined))
+    return this.#login
+  }
+
+  #logIn(signal: AbortSignal | undefined): Async<Login> {
+    const {address, name, password: readPassword, user} = this.host
+    const action = `log in to ${name} as ${user}`
+    return safeTry(
+      async function* (this: Session) {
+        const password = yield* readPassword()
+        const rejected = this.#rejected
+        if (rejected?.password.reveal() === password.reveal() && this.clock.now() < rejected.until)
+          return err(rejected.failed)
+
+        const target = new Ref('ServiceInstance', 'ServiceInstance')
+        const greeting = yield* this.soap({action, method: 'RetrieveServiceContent', target}, '', signal)
+        const content = greeting.reply.find('returnval')
+        const manager = content?.find('sessionManager')?.ref
+        if (content?.textAt('about.apiType') !== 'HostAgent' || manager === undefined)
+          return fail('not-supported', `${address} is not an ESXi host`, {
+            hint: 'Use the address of the host itself. vCenter is not supported',
+          })
+
+        const parameters = {userName: user, password: password.reveal()}
+        const login = await this.soap({action, method: 'Login', target: manager, parameters}, greeting.cookie, signal)
+        if (login.isOk()) return ok({content, cookie: login.value.cookie})
+        if (!isFault(login.error, 'InvalidLogin'))
+          return err({...login.error, message: redact(login.error.message, [password.reveal()])})
+        const failed = failure('authentication', `cannot ${action}: wrong user or password, or the account is locked`, {
+          hint: `Check the user and the password of ${name} in esxi_hosts`,
+        })
+        this.#rejected = {password, failed, until: this.clock.now() + LOGIN_PAUSE_MS}
+        return err(failed)
+      }.bind(this),
+    )
+  }
+
+  /** A failure is ignored, because the host ends an idle session by itself. */
+  async #logOut(): Promise<void> {
+    const login = this.#login
+    this.#login = undefined
+    await login?.map(({content, cookie}) => {
+      const call = {action: 'log out', method: 'Logout', target: content.find('sessionManager')!.ref}
+      return withTimeLimit(LOGOUT_MS, (signal) => this.soap(call, cookie, signal))
+    })
+  }
+}

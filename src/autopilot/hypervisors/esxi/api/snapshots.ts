@@ -1,0 +1,79 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import type {Async} from '../../../catalog/payload.js'
+import type {Esxi} from './client.js'
+import type {Ref, XmlNode} from './soap.js'
+import type {Vm} from './vms.js'
+
+export interface VmSnapshot {
+  readonly ref: Ref
+  readonly name: string
+}
+
+export function listSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
+  return esxi.properties(vm.ref, ['snapshot']).map((values) => flatten(values.get('snapshot')?.all('rootSnapshotList')))
+}
+
+function flatten(trees: readonly XmlNode[] = []): VmSnapshot[] {
+  return trees.flatMap((tree) => {
+    const ref = tree.find('snapshot')?.ref
+    const children = flatten(tree.all('childSnapshotList'))
+    return ref === undefined ? children : [{ref, name: tree.textAt('name') ?? ''}, ...children]
+  })
+}
+
+/** Lists the snapshots after the running snapshot tasks of the VM have ended. A killed process may have started one. */
+export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
+  return safeTry(async function* () {
+    const recent = (yield* esxi.properties(vm.ref, ['recentTask'])).get('recentTask')?.all() ?? []
+    for (const {ref} of recent) {
+      // The host forgets a task some minutes after its end.
+      const info = yield* esxi
+        .properties(ref, ['info'])
+        .map((values) => values.get('info'))
+        .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
+      const isOpen = ['queued', 'running'].includes(info?.textAt('state') ?? '')
+      if (isOpen && /snapshot/i.test(info?.textAt('descriptionId') ?? ''))
+        yield* esxi.awaitTask(ref, `change a snapshot of ${vm.name}`)
+    }
+
+    return listSnapshots(esxi, vm)
+  })
+}
+
+/** Takes a snapshot without the memory. With it, ESXi would refuse VMs that have independent disks. */
+export function createSnapshot(
+  esxi: Esxi,
+  vm: Vm,
+  {description, name, quiesce}: {readonly name: string; readonly description: string; readonly quiesce: boolean},
+): Async<VmSnapshot> {
+  const parameters = {name, description, memory: false, quiesce}
+  return esxi
+    .task({action: `take a snapshot of ${vm.name}`, method: 'CreateSnapshot_Task', target: vm.ref, parameters})
+    .andThen((created) =>
+      created ? ok({ref: created.ref, name}) : fail('protocol-error', `${esxi.name} did not return the new snapshot`),
+    )
+}
+
+/** Removes one snapshot, keeps its children, and checks that it is gone. */
+export function removeSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Async<void> {
+  const action = `remove the snapshot ${name} of ${vm.name}`
+  const parameters = {removeChildren: false, consolidate: true}
+  return safeTry(async function* () {
+    yield* esxi.task({action, method: 'RemoveSnapshot_Task', target: ref, parameters})
+    const left = yield* listSnapshots(esxi, vm)
+    if (left.every((snapshot) => snapshot.ref.id !== ref.id)) return ok()
+    return fail('task-failed', `cannot ${action}: ${esxi.name} reports success, but still lists it`)
+  })
+}
+
+export function revertToSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Async<unknown> {
+  return esxi.task({action: `revert ${vm.name} to ${name}`, method: 'RevertToSnapshot_Task', target: ref})
+}
+
+/** True if the host has removed a snapshot without merging its files, which then keep growing. */
+export function needsConsolidation(esxi: Esxi, vm: Vm): Async<boolean> {
+  return esxi
+    .properties(vm.ref, ['runtime'])
+    .map((values) => values.get('runtime')?.textAt('consolidationNeeded') === 'true')
+}

@@ -1,0 +1,161 @@
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../../domain/defined.js'
+import {fail, failure, leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {until} from '../../../../domain/time/until.js'
+import type {Async, Payload} from '../../../catalog/payload.js'
+import type {Captured} from '../../../catalog/source.js'
+import {Checker} from '../../../checks/checker.js'
+import {inPhase} from '../../../programs/progress.js'
+import type {Component} from '../../../settings/component.js'
+import type {Esxi} from '../api/client.js'
+import {listDatastores} from '../api/datastores.js'
+import {readHardware, type Hardware, type VirtualDisk} from '../api/devices.js'
+import {FREE_LICENSE, isRestricted} from '../api/soap.js'
+import {findVm, powerOn, refresh, shutDown, type Vm} from '../api/vms.js'
+import type {Context} from '../context.js'
+import type {SavedDisk} from '../format/archive.js'
+import {removeOwnSnapshots, takeSnapshot} from './own-snapshots.js'
+import {PendingStart} from './pending-start.js'
+import {archiveStream, readConfiguration, readDisks} from './read-vm.js'
+
+const NEEDS_KEYS = 'it is encrypted or has a virtual TPM, and the keys are not in its files'
+export const PASSTHROUGH_HINT = 'Set backup_mode: shutdown'
+const THAW_MS = 120_000
+const THAW_PAUSE_MS = 5000
+
+type Use<T> = (payload: Payload) => Async<T>
+
+/** Fails with `not-supported` if no backup of the VM could be restored. */
+export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
+  return readHardware(esxi, vm.ref).andThen((hardware) =>
+    hardware.needsKeys
+      ? fail('not-supported', `cannot back up ${vm.name}: ${NEEDS_KEYS}`, {
+          hint: 'Back up its files from inside the guest, and set backup: false',
+        })
+      : ok(hardware),
+  )
+}
+
+/** Freezes a VM, passes its archive to `use`, and undoes what this run or a killed one has done to the VM. */
+export function capture<T>(context: Context, run: string, use: Use<T>): Async<Captured<T>> {
+  const {esxi, settings} = context
+  return safeTry(async function* () {
+    const vm = yield* findVm(esxi, settings)
+    const wasHealthy = settings.backupMode === 'quiesce' && vm.isRunning && (await findProblem(context)) === undefined
+    // Snapshots that cannot be removed stop the backup, because each further one would lengthen the chain.
+    const captured = await removeOwnSnapshots(context, esxi, vm)
+      .orElse((failed) => (isRestricted(failed) ? ok([]) : err(failed)))
+      .andThen(() => freezeAndRead(context, vm, run, use))
+
+    const cleaner = esxi.uninterrupted()
+    const started = await startAgain(context, cleaner, vm, captured.isErr() && leavesOpen(captured.error))
+    const removed = await inPhase('removing the snapshot', () => removeOwnSnapshots(context, cleaner, vm))
+    const frozen = wasHealthy && !esxi.signal?.aborted ? await checkThawed(context) : undefined
+    const cleanupFailure = started.isErr() ? started.error : frozen
+    if (captured.isErr()) return err(withAftermath(captured.error, vm, cleanupFailure))
+    const left = removed.match(
+      (warnings) => warnings,
+      ({message}) => [`the snapshot of this backup may be left, and the next backup removes it: ${message}`],
+    )
+    return ok({...captured.value, warnings: [...captured.value.warnings, ...left], ...defined({cleanupFailure})})
+  })
+}
+
+function freezeAndRead<T>(context: Context, found: Vm, run: string, use: Use<T>): Async<Captured<T>> {
+  const {esxi, settings} = context
+  return safeTry(async function* () {
+    const hardware = yield* checkVm(esxi, found)
+    const datastores = yield* listDatastores(esxi)
+    if (settings.backupMode === 'shutdown' && found.isRunning) {
+      yield* new PendingStart(context).set()
+      // A shutdown cannot be called off, so Ctrl-C waits until the VM can be started again.
+      yield* inPhase('shutting down', () => shutDown(esxi.uninterrupted(), found))
+    }
+
+    const vm = yield* refresh(esxi, found)
+    const {nvram, vmx} = yield* readConfiguration(esxi, vm, datastores)
+    // A VM that is off gets a snapshot too. Without one, it could not be started until the download has ended.
+    const snapshot = yield* inPhase('taking a snapshot', () => takeSnapshot(context, vm, run)).orElse((failed) =>
+      isRestricted(failed) && !vm.isRunning ? ok(undefined) : err(explainSnapshot(failed, vm, hardware)),
+    )
+    const frozen = snapshot === undefined ? hardware : yield* readHardware(esxi, snapshot.ref)
+    const readChains = () => readDisks(esxi, vmx, frozen.disks, datastores)
+    const disks = yield* readChains().mapErr((failed) => explainLock(failed, vm))
+
+    const verify = snapshot === undefined ? () => checkStayedOff(esxi, vm, disks, readChains) : () => okAsync()
+    const running = snapshot?.isQuiesced === true ? 'quiesced' : 'crash'
+    const consistency = vm.power === 'poweredOff' ? 'offline' : running
+    const saved = {datastore: vm.vmx.datastore, consistency, hadTools: found.hasTools, vmx, nvram, disks} as const
+    const value = yield* use({stream: archiveStream(esxi, saved, verify)}).mapErr((failed) => explainLock(failed, vm))
+    const components = frozen.disks.map((disk) => componentOf(disk, vm))
+    return ok({value, components, warnings: snapshot?.warnings ?? []})
+  })
+}
+
+function componentOf({leftOut, slot}: VirtualDisk, {uuid}: Vm): Component {
+  if (leftOut === undefined) return {name: slot, identity: uuid}
+  return {name: slot, leftOut: leftOut.reason, remedy: leftOut.remedy}
+}
+
+/** Without a snapshot, someone may start the VM during the download. Even if it is off again, its disks have new content IDs. */
+function checkStayedOff(
+  esxi: Esxi,
+  vm: Vm,
+  before: readonly SavedDisk[],
+  readChains: () => Async<readonly SavedDisk[]>,
+): Async<void> {
+  return safeTry(async function* () {
+    const isOff = !(yield* refresh(esxi, vm)).isRunning
+    if (isOff && JSON.stringify(yield* readChains()) === JSON.stringify(before)) return ok()
+    return fail('conflict', `${vm.name} was started during its backup, so the backup was discarded`, {
+      hint: 'Keep it powered off until the backup has ended',
+    })
+  })
+}
+
+function explainSnapshot(failed: Failure, {isRunning, name}: Vm, {hasPciPassthrough}: Hardware): Failure {
+  if (isRestricted(failed))
+    return failure('not-supported', `cannot back up ${name} while it is running: ${FREE_LICENSE}`, {
+      hint: 'Shut the VM down, and run the backup again. Monitoring works either way',
+    })
+  if (!isRunning || !hasPciPassthrough || failed.kind !== 'task-failed') return failed
+  return {...failed, hint: `ESXi takes no snapshots of a running VM that has a PCI device. ${PASSTHROUGH_HINT}`}
+}
+
+function explainLock(failed: Failure, {isRunning}: Vm): Failure {
+  if (failed.kind !== 'locked' || failed.hint !== undefined || !isRunning) return failed
+  return {...failed, hint: 'Some ESXi versions lock even the frozen disks of a running VM. Set backup_mode: shutdown'}
+}
+
+function withAftermath(failed: Failure, {name}: Vm, aftermath: Failure | undefined): Failure {
+  if (aftermath === undefined) return failed
+  return {...failed, message: `${failed.message}. ${name} may still be stopped: ${aftermath.message}`}
+}
+
+/** @param mayStillStop true if a shutdown may be under way, so that the next run has to check the VM again */
+function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
+  const pending = new PendingStart(context)
+  if (!pending.isSet) return okAsync()
+  return refresh(esxi, vm).andThen(({isRunning}) =>
+    isRunning && mayStillStop ? ok() : powerOn(esxi, vm).andThen(() => pending.clear()),
+  )
+}
+
+async function findProblem({autopilot, service}: Context): Promise<string | undefined> {
+  const {checks = []} = autopilot.settings.monitoring.services.find(({name}) => name === service.name) ?? {}
+  const problems = await Promise.all(checks.map((check) => autopilot.part(Checker).probe(check)))
+  return problems.find((problem) => problem !== undefined)
+}
+
+/** Quiescing has left guests frozen (vmware/open-vm-tools issues 27 and 103), which only their health checks reveal. */
+async function checkThawed(context: Context): Promise<Failure | undefined> {
+  const {signal, timing} = context.autopilot
+  let problem: string | undefined
+  const check = async (): Promise<true | undefined> => {
+    problem = await findProblem(context)
+    return problem === undefined ? true : undefined
+  }
+  const deadline = timing.now() + THAW_MS
+  await until<boolean>(check, {clock: timing, deadline, late: () => false, pauseMs: THAW_PAUSE_MS, signal})
+  return problem === undefined ? undefined : failure('check-failed', `it is unhealthy after quiescing: ${problem}`)
+}

@@ -1,0 +1,68 @@
+import {createHash} from 'node:crypto'
+import os from 'node:os'
+import {err, ok, safeTry} from 'neverthrow'
+import type {Async} from '../../../catalog/payload.js'
+import type {Esxi} from '../api/client.js'
+import {
+  createSnapshot,
+  needsConsolidation,
+  removeSnapshot,
+  settledSnapshots,
+  type VmSnapshot,
+} from '../api/snapshots.js'
+import type {Vm} from '../api/vms.js'
+import type {Context} from '../context.js'
+
+const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
+const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
+
+/** Identifies one service of one installation. Only one of its backups runs at a time. */
+function ownerOf({autopilot, service}: Context): string {
+  const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
+  return createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 8)
+}
+
+export interface BackupSnapshot extends VmSnapshot {
+  readonly isQuiesced: boolean
+  readonly warnings: readonly string[]
+}
+
+/** Takes the snapshot for a backup. If quiescing was asked for and does not work, it takes a plain one and says so. */
+export function takeSnapshot(context: Context, vm: Vm, run: string): Async<BackupSnapshot> {
+  const {esxi, settings} = context
+  const name = `homelab-backup-${ownerOf(context)}-${run}`
+  const take = (quiesce: boolean, ...reasons: readonly string[]): Async<BackupSnapshot> =>
+    createSnapshot(esxi, vm, {name, description: DESCRIPTION, quiesce}).map((snapshot) => ({
+      ...snapshot,
+      isQuiesced: quiesce,
+      warnings: reasons.map((reason) => `the backup is only crash-consistent: ${reason}`),
+    }))
+  if (settings.backupMode !== 'quiesce' || !vm.isRunning) return take(false)
+  if (!vm.hasTools) return take(false, 'quiescing needs VMware Tools, which are not running')
+  return take(true).orElse((failed) => (failed.kind === 'task-failed' ? take(false, failed.message) : err(failed)))
+}
+
+/**
+ * Removes the backup snapshots that belong to this service, and returns warnings. It finds them by name, because the answer to
+ * the request that created one may never have arrived.
+ */
+export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
+  const {state} = context.autopilot
+  // The owner changes when a service is renamed, or when the autopilot runs in a new container.
+  const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
+  return safeTry(async function* () {
+    const warnings: string[] = []
+    for (const snapshot of yield* settledSnapshots(esxi, vm)) {
+      const [, owner, run] = NAME.exec(snapshot.name) ?? []
+      if (run === undefined) continue
+      if (owner === ownerOf(context) || isFinishedRun(run)) yield* removeSnapshot(esxi, vm, snapshot)
+      else warnings.push(`${vm.name} has the snapshot ${snapshot.name} of another backup. If that has ended, delete it`)
+    }
+
+    if (yield* needsConsolidation(esxi, vm))
+      warnings.push(
+        `the disks of ${vm.name} need consolidation. In the Host Client, choose Snapshots > Consolidate disks`,
+      )
+    return ok(warnings)
+  })
+}

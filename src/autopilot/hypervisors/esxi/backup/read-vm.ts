@@ -1,0 +1,103 @@
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import {sinkFailure, type Async, type Stream} from '../../../catalog/payload.js'
+import {startMeter} from '../../../programs/progress.js'
+import type {Chunks} from '../../../programs/streams.js'
+import {toText} from '../../../programs/tar-format.js'
+import type {Esxi} from '../api/client.js'
+import {resolvePath, type Datastore} from '../api/datastores.js'
+import type {VirtualDisk} from '../api/devices.js'
+import {download, readFile} from '../api/files.js'
+import {orThrow, ThrownFailure} from '../api/thrown.js'
+import type {Vm} from '../api/vms.js'
+import {dataBytes, MAX_SMALL_FILE_BYTES, writeArchive, type SavedDisk, type SavedVm} from '../format/archive.js'
+import {withFiles} from '../format/restored-vmx.js'
+import {Vmx} from '../format/vmx.js'
+import {readChain, type HostLayer} from './chains.js'
+
+export type VmConfiguration = Pick<SavedVm, 'nvram' | 'vmx'>
+
+export function readVmx(esxi: Esxi, vm: Vm): Async<Vmx> {
+  return readFile(esxi, vm.vmx, MAX_SMALL_FILE_BYTES).map((bytes) => Vmx.parse(bytes))
+}
+
+/** Reads the `.vmx` file and the NVRAM. A VM that was never started has no NVRAM. */
+export function readConfiguration(esxi: Esxi, vm: Vm, datastores: readonly Datastore[]): Async<VmConfiguration> {
+  return safeTry(async function* () {
+    const vmx = yield* readVmx(esxi, vm)
+    const name = toText(vmx.get('nvram') ?? 'nvram')
+    const file = resolvePath(name, vm.vmx, datastores)
+    if (file === undefined) return fail('not-supported', `the NVRAM of ${vm.name} is not on a datastore: ${name}`)
+    const nvram = yield* readFile(esxi, file, MAX_SMALL_FILE_BYTES).orElse((failed) =>
+      failed.kind === 'not-found' ? ok(undefined) : err(failed),
+    )
+    return ok({vmx, nvram})
+  })
+}
+
+/** Reads the chains of the disks that belong in a backup. Fails with `conflict` if the `.vmx` file has other disks. */
+export function readDisks(
+  esxi: Esxi,
+  vmx: Vmx,
+  disks: readonly VirtualDisk[],
+  datastores: readonly Datastore[],
+): Async<readonly SavedDisk<HostLayer>[]> {
+  return safeTry(async function* () {
+    const [inFile, onHost] = [vmx.diskSlots(), disks.map(({slot}) => slot)].map((slots) => slots.toSorted().join(', '))
+    if (inFile !== onHost)
+      return fail('conflict', `the .vmx file has the disks [${inFile}], but ${esxi.name} reports [${onHost}]`, {
+        hint: 'If the VM was being changed, run the backup again',
+      })
+    const chains: SavedDisk<HostLayer>[] = []
+    for (const disk of disks) if (disk.leftOut === undefined) chains.push(yield* readChain(esxi, disk, datastores))
+    return ok(chains)
+  })
+}
+
+/**
+ * Returns the archive of a VM, which is downloaded while it is read.
+ * @param verify runs after the last download. If it fails, the stream fails, and the destination discards it.
+ */
+export function archiveStream(esxi: Esxi, saved: SavedVm<HostLayer>, verify: () => Async<unknown>): Stream {
+  const tops = new Map(saved.disks.map(({layers, slot}) => [slot, layers.at(-1)!.name]))
+  async function* archive(): Chunks {
+    // Thin disks arrive at their full size, so the stored bytes would not predict the remaining time.
+    const meter = startMeter({totalBytes: dataBytes(saved.disks)})
+    let bytes = 0
+    async function* read({sizeBytes, source}: HostLayer): Chunks {
+      for await (const chunk of download(esxi, source, sizeBytes)) {
+        bytes += chunk.length
+        meter.set(bytes)
+        yield chunk
+      }
+    }
+
+    try {
+      yield* writeArchive({...saved, vmx: withFiles(saved.vmx, tops)}, read)
+      await orThrow(verify())
+    } finally {
+      meter.end()
+    }
+  }
+
+  return {
+    format: 'tar',
+    isOpaque: true,
+    read(sink) {
+      // The sink may wrap the error, or report its consequence instead.
+      let thrown: ThrownFailure | undefined
+      async function* watched(): Chunks {
+        try {
+          yield* archive()
+        } catch (error) {
+          if (error instanceof ThrownFailure) thrown = error
+          throw error
+        }
+      }
+
+      return ResultAsync.fromPromise(sink(watched()), (error) => thrown?.failure ?? sinkFailure(error)).andThen(() =>
+        thrown === undefined ? ok([]) : err(thrown.failure),
+      )
+    },
+  }
+}

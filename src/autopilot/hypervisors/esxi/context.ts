@@ -1,0 +1,42 @@
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {EsxiHost, EsxiVmSettings} from '../../settings/esxi.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {Esxi} from './api/client.js'
+import {Session} from './api/session.js'
+
+/** What the driver needs to work on the VM of one service. */
+export interface Context {
+  readonly autopilot: Autopilot
+  readonly service: ServiceSettings
+  readonly settings: EsxiVmSettings
+  readonly esxi: Esxi
+}
+
+/** One session for each host, shared by all of its services. */
+class Sessions {
+  readonly #sessions = new Map<string, Session>()
+
+  constructor(private readonly autopilot: Autopilot) {}
+
+  of(host: EsxiHost): Session {
+    const session = this.#sessions.get(host.name) ?? new Session(host, this.autopilot.timing)
+    this.#sessions.set(host.name, session)
+    return session
+  }
+}
+
+/** @param service a service of type `esxi` */
+export function contextOf(service: ServiceSettings, autopilot: Autopilot): Context {
+  const settings = service.esxi!
+  return {autopilot, service, settings, esxi: clientOf(settings.host, autopilot, autopilot.signal)}
+}
+
+export function clientOf(host: EsxiHost, autopilot: Autopilot, signal: AbortSignal): Esxi {
+  return new Esxi(autopilot.part(Sessions).of(host), signal)
+}
+
+/** Runs one operation. It logs in with its first request, and out at its end. */
+export function inSession<T>({esxi}: Pick<Context, 'esxi'>, work: () => Async<T>): Async<T> {
+  return esxi.session.hold(work)
+}

@@ -1,0 +1,89 @@
+import {err, ok, type Result} from 'neverthrow'
+
+/** The kinds of data files on VMFS and NFS datastores, by the type of their extent. */
+const LAYER_TYPES = {
+  VMFS: {createType: 'vmfs', suffix: 'flat'},
+  VMFSSPARSE: {createType: 'vmfsSparse', suffix: 'delta'},
+  SESPARSE: {createType: 'seSparse', suffix: 'sesparse'},
+} as const
+
+/** The entries of the disk database that describe the disk itself. Others name files, filters or storage objects. */
+const DISK_DATABASE =
+  /^ddb\.(?:adapterType|geometry\.\w+|grain|(?:logical|physical)SectorSize|longContentID|thinProvisioned|tools\w+|uuid|virtualHWVersion)$/
+const SECTOR_BYTES = 512
+
+/** One layer of a disk: the base, or the changes since a snapshot. */
+export interface Descriptor {
+  readonly type: keyof typeof LAYER_TYPES
+  readonly capacityBytes: number
+  /** The content ID, which ESXi changes at the first write after it has opened the layer. */
+  readonly cid: string
+  readonly parentCid: string
+  readonly dataFile: string
+  readonly parentFile: string | undefined
+  readonly database: readonly (readonly [key: string, value: string])[]
+}
+
+/** Parses a `.vmdk` descriptor (VMware, "Virtual Disk Format 5.0"). The error says why the disk is not supported. */
+export function parseDescriptor(text: string): Result<Descriptor, string> {
+  const lines = text.split(/[\0\n\r]/).map((line) => line.trim())
+  const fields = new Map<string, string>()
+  for (const line of lines) {
+    // Without the lookahead, a long row of spaces would take quadratic time.
+    const [, key, value = ''] = /^([\w.]+) *= *(?! )"?([^"]*)"?$/.exec(line) ?? []
+    if (key !== undefined) fields.set(key, value)
+  }
+
+  if (fields.has('encryptionKeys')) return err('it is encrypted')
+  const extents = lines.filter((line) => /^(?:RW|RDONLY|NOACCESS)\s/.test(line))
+  if (extents.length !== 1) return err(`it has ${extents.length} extents instead of one`)
+  const [, sectors, type = '', dataFile = ''] = /^\w+ +(\d{1,13}) +(\w+) +"([^"]+)"(?: +0)?$/.exec(extents[0]!) ?? []
+  if (!isLayerType(type) || dataFile.includes('://')) return err('its data is not in a file on a VMFS or NFS datastore')
+  const [cid = '', parentCid = ''] = [fields.get('CID'), fields.get('parentCID')]
+  if (![cid, parentCid].every((id) => /^[\da-f]{1,8}$/i.test(id))) return err('it has no content ID')
+  const parentFile = fields.get('parentFileNameHint')
+  if ((type === 'VMFS') !== (parentFile === undefined)) return err('its type does not match its parent')
+  const database = [...fields].filter(([key, value]) => DISK_DATABASE.test(key) && /^[\w .-]*$/.test(value))
+  return ok({type, capacityBytes: Number(sectors) * SECTOR_BYTES, cid, parentCid, dataFile, parentFile, database})
+}
+
+function isLayerType(type: string): type is Descriptor['type'] {
+  return Object.hasOwn(LAYER_TYPES, type)
+}
+
+/** Returns the file name of a layer's descriptor. Layer 0 is the base: `scsi0-1.vmdk`, `scsi0-1-000001.vmdk`. */
+export function descriptorName(slot: string, layer: number): string {
+  const number = layer === 0 ? '' : `-${String(layer).padStart(6, '0')}`
+  return `${slot.replace(':', '-')}${number}.vmdk`
+}
+
+/** Returns a descriptor that refers only to files next to it, whose names follow from the slot. */
+export function withOwnNames(descriptor: Descriptor, slot: string, layer: number): Descriptor {
+  return {
+    ...descriptor,
+    dataFile: descriptorName(slot, layer).replace('.vmdk', `-${LAYER_TYPES[descriptor.type].suffix}.vmdk`),
+    parentFile: layer === 0 ? undefined : descriptorName(slot, layer - 1),
+  }
+}
+
+export function formatDescriptor(descriptor: Descriptor): Buffer {
+  const {capacityBytes, cid, database, dataFile, parentCid, parentFile, type} = descriptor
+  const lines = [
+    '# Disk DescriptorFile',
+    'version=1',
+    'encoding="UTF-8"',
+    `CID=${cid}`,
+    `parentCID=${parentCid}`,
+    `createType="${LAYER_TYPES[type].createType}"`,
+    ...(parentFile === undefined ? [] : [`parentFileNameHint="${parentFile}"`]),
+    '',
+    '# Extent description',
+    `RW ${capacityBytes / SECTOR_BYTES} ${type} "${dataFile}"`,
+    '',
+    '# The Disk Data Base',
+    '#DDB',
+    '',
+    ...database.map(([key, value]) => `${key} = "${value}"`),
+  ]
+  return Buffer.from(`${lines.join('\n')}\n`)
+}

@@ -1,0 +1,134 @@
+import {toBytes} from '../../../programs/tar-format.js'
+import {NVRAM_FILE} from './archive.js'
+import {SLOT, type Vmx} from './vmx.js'
+
+// A `.vmx` file can attach any file or device of the host, and the one in a backup may have been tampered with. A restored VM
+// therefore keeps only settings that cannot lead out of its own folder. Host devices come from the VM that it replaces.
+
+/** Devices and services of the host. */
+const HOST_DEVICE =
+  /^(?:(?:serial|parallel|floppy|pcipassthru|nvdimm|sharedfolder)\d*[.:]|sound\.|usb\w*\.autoconnect|remotedisplay\.vnc\.|debugstub\.|vmci\d*\.unrestricted|ethernet\d+\.filter)/
+/** State of the former files, which ESXi creates again. */
+const DERIVED =
+  /^(?:(?:checkpoint|encryption|migrate|sched\.swap|uuid\.location|viv|vmxstats|vtpm)\b|(?:extendedconfigfile|nvram|workingdir)$|.*\.(?:ctkenabled|redo)$|ctkenabled$)/
+/** Text that the host only displays, or passes to the guest. */
+const FREE_TEXT = /^(?:annotation|displayname|guestinfo\..*|guestos\..*|guestosaltname|ethernet\d+\.networkname)$/
+const PATH = /[/\\]|\.\.|^[[~$]/
+/** The settings of a slot that neither name a file nor share the disk. */
+const DISK_OPTION = /^[^.]+\.(?:virtualssd|writethrough)$/
+const NIC = /^ethernet\d+$/
+
+const deviceOf = (key: string): string => key.split('.')[0]!
+
+export interface RestoredVmx {
+  readonly vmx: Vmx
+  /** The devices and settings in the backup that the VM does not get: `serial0`, `scsi0:2`. */
+  readonly dropped: readonly string[]
+}
+
+/** What a restored VM is to be. */
+export interface Identity {
+  readonly name: string
+  /** Default: the UUID in the backup. */
+  readonly uuid?: string | undefined
+  /** `original` keeps the MAC addresses, `disconnected` gets new ones and starts without a link, and `none` has no NICs. */
+  readonly network: 'disconnected' | 'none' | 'original'
+}
+
+/** Returns a copy of a `.vmx` file that names these disks and the NVRAM of a backup. @param disks file names by slot */
+export function withFiles(source: Vmx, disks: ReadonlyMap<string, string>): Vmx {
+  const vmx = source.filter(() => true)
+  for (const [slot, file] of disks) {
+    vmx.set(`${slot}.present`, 'TRUE')
+    vmx.set(`${slot}.fileName`, toBytes(file))
+  }
+
+  vmx.set('nvram', NVRAM_FILE)
+  return vmx
+}
+
+/** Returns the `.vmx` file for a restored VM. @param disks file names by slot */
+export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, identity: Identity): RestoredVmx {
+  const isUnsafe = (key: string, value: string): boolean =>
+    HOST_DEVICE.test(key) || (PATH.test(value) && !FREE_TEXT.test(key))
+  // A slot is recognized by its colon, because ESXi might accept other spellings of the numbers.
+  const isSlot = (key: string): boolean => /^(?:ide|nvme|sata|scsi)[^.]*:/.test(key)
+  const safe = saved.filter((key, value) => {
+    if (DERIVED.test(key) || isUnsafe(key, value)) return false
+    return !isSlot(key) || (disks.has(deviceOf(key)) && DISK_OPTION.test(key))
+  })
+  const vmx = withFiles(withNetwork(safe, identity.network), disks)
+  for (const slot of disks.keys()) if (slot.startsWith('scsi')) vmx.set(`${slot}.deviceType`, 'scsi-hardDisk')
+  const drives = saved.devices(SLOT).filter((slot) => !disks.has(slot) && isDrive(saved, slot))
+  for (const slot of drives) addEmptyDrive(vmx, slot)
+  setIdentity(vmx, identity)
+
+  const unsafe = saved.filter((key, value) => !DERIVED.test(key) && !isSlot(key) && isUnsafe(key, value)).entries()
+  const settings = unsafe
+    .map(([key]) => key.toLowerCase())
+    .filter((key) => saved.get(`${deviceOf(key)}.present`)?.toUpperCase() !== 'FALSE')
+  const names = settings.map((key) =>
+    /^[a-z]+\d+$/.test(deviceOf(key)) && HOST_DEVICE.test(key) ? deviceOf(key) : key,
+  )
+  const slots = saved.devices(SLOT).filter((slot) => !disks.has(slot) && !drives.includes(slot))
+  return {vmx, dropped: [...new Set([...slots, ...names])]}
+}
+
+/**
+ * Gives a restored VM the host devices, drives and left-out disks of the VM that it replaces.
+ * @param leftOut the slots of that VM's disks that backups do not contain
+ * @param absolute converts a file name in `present`
+ */
+export function withHostDevices(
+  {dropped, vmx: restored}: RestoredVmx,
+  present: Vmx,
+  leftOut: readonly string[],
+  absolute: (file: string) => string,
+): RestoredVmx {
+  const isKept = (slot: string): boolean => leftOut.includes(slot) || !present.diskSlots().includes(slot)
+  const slots = present.devices(SLOT).filter((slot) => isKept(slot) && !restored.diskSlots().includes(slot))
+  const controllers = slots.map((slot) => slot.split(':')[0]!).filter((name) => !restored.devices(/./).includes(name))
+  const inherited = present.filter((key) => HOST_DEVICE.test(key) || [...slots, ...controllers].includes(deviceOf(key)))
+  const vmx = restored.filter((key) => !slots.includes(deviceOf(key)))
+  for (const [key, value] of inherited.entries())
+    vmx.set(key, /\.filename$/i.test(key) && /\.(?:flp|iso|vmdk)$/i.test(value) ? absolute(value) : value)
+  const isBack = (name: string): boolean => (inherited.get(name) ?? inherited.get(`${name}.present`)) !== undefined
+  return {vmx, dropped: dropped.filter((name) => !isBack(name))}
+}
+
+function isDrive(vmx: Vmx, slot: string): boolean {
+  return /cdrom/i.test(vmx.get(`${slot}.deviceType`) ?? '')
+}
+
+function addEmptyDrive(vmx: Vmx, slot: string): void {
+  vmx.set(`${slot}.present`, 'TRUE')
+  vmx.set(`${slot}.deviceType`, 'atapi-cdrom')
+  vmx.set(`${slot}.fileName`, 'emptyBackingString')
+  vmx.set(`${slot}.clientDevice`, 'TRUE')
+  vmx.set(`${slot}.startConnected`, 'FALSE')
+}
+
+function withNetwork(source: Vmx, network: Identity['network']): Vmx {
+  if (network === 'original') return source
+  // The host assigns a new instance UUID to a VM that has none.
+  const clone = source.filter((key) => key !== 'vc.uuid')
+  if (network === 'none') return clone.filter((key) => !key.startsWith('ethernet'))
+  const vmx = clone.filter(
+    (key) => !/^ethernet\d+\.(?:address|generatedaddress\w*|dvs\.(?:portid|connectionid))$/.test(key),
+  )
+  for (const nic of vmx.devices(NIC)) {
+    vmx.set(`${nic}.addressType`, 'generated')
+    vmx.set(`${nic}.startConnected`, 'FALSE')
+  }
+
+  return vmx
+}
+
+function setIdentity(vmx: Vmx, {name, uuid}: Identity): void {
+  vmx.set('displayName', toBytes(name))
+  // Otherwise, the first start waits for an answer to "Did you move or copy this VM?".
+  vmx.set('uuid.action', 'keep')
+  if (uuid === undefined) return
+  const bytes = uuid.replaceAll('-', '').match(/../g) ?? []
+  vmx.set('uuid.bios', `${bytes.slice(0, 8).join(' ')}-${bytes.slice(8).join(' ')}`)
+}

@@ -1,0 +1,108 @@
+import type {Chunks} from '../../../programs/streams.js'
+import {ByteReader, encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../programs/tar-entries.js'
+
+// A tar header must list the holes of a file, but ESXi reveals them only by sending their zeros. So a large file is stored as a
+// row of small sparse files, each of which fits into memory.
+
+const WINDOW_BYTES = 2 ** 24
+/** The smallest hole. */
+const BLOCK_BYTES = 2 ** 12
+const PIECE_BYTES = 2 ** 20
+const ZEROS = Buffer.alloc(PIECE_BYTES)
+
+/** The data of a file between its holes, in ascending order. */
+export type Pieces = AsyncIterable<{readonly offset: number; readonly bytes: Uint8Array}>
+
+/** Returns the next entry of an archive. Throws if it has another name or is larger. */
+export type NextEntry = (name: string, maxBytes: number) => Promise<{readonly entry: TarEntry; readonly take: Take}>
+
+/** The metadata is constant, so that unchanged data gives the same bytes, which restic stores once. */
+function fileEntry(name: string, size: number): TarEntry {
+  return {path: `/${name}`, type: 'file', mode: 0o600, uid: 0, gid: 0, mtime: '0', size}
+}
+
+/** The shell sorts these names correctly for disks of up to 62 TB, the maximum of ESXi. */
+function windowName(name: string, offset: number): string {
+  return `${name}.${String(offset / WINDOW_BYTES).padStart(7, '0')}`
+}
+
+/** Returns the tar entry of a small file. */
+export function encodeFile(name: string, bytes: Buffer): Buffer {
+  return Buffer.concat([encodeHeader(fileEntry(name, bytes.length)), bytes, padding(bytes.length)])
+}
+
+/** Yields the tar entries of a large file. Concatenated in the order of their names, they give the file. */
+export async function* encodeWindows(name: string, sizeBytes: number, chunks: Chunks): Chunks {
+  const buffer = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, sizeBytes))
+  const source = chunks[Symbol.asyncIterator]()
+  const reader = new ByteReader({[Symbol.asyncIterator]: () => source})
+  try {
+    for (let offset = 0; offset < sizeBytes; offset += WINDOW_BYTES) {
+      const window = buffer.subarray(0, Math.min(WINDOW_BYTES, sizeBytes - offset))
+      let filled = 0
+      for await (const part of reader.take(window.length)) {
+        window.set(part, filled)
+        filled += part.length
+      }
+
+      yield* encodeWindow(windowName(name, offset), window)
+    }
+  } finally {
+    await source.return?.()
+  }
+}
+
+function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
+  const extents: [offset: number, length: number][] = []
+  for (let offset = 0; offset < window.length; offset += BLOCK_BYTES) {
+    const length = Math.min(BLOCK_BYTES, window.length - offset)
+    if (window.compare(ZEROS, 0, length, offset, offset + length) === 0) continue
+    const last = extents.at(-1)
+    if (last !== undefined && last[0] + last[1] === offset) last[1] += length
+    else extents.push([offset, length])
+  }
+
+  // GNU tar takes the size of a file that ends with a hole from an empty last extent.
+  yield encodeHeader({...fileEntry(name, window.length), extents: [...extents, [window.length, 0]]})
+  for (const [start, length] of extents) {
+    // These are copies, because the consumer may still hold them when the next window arrives.
+    for (let offset = start; offset < start + length; offset += PIECE_BYTES)
+      yield Buffer.from(window.subarray(offset, Math.min(offset + PIECE_BYTES, start + length)))
+  }
+
+  const rest = padding(extents.reduce((sum, [, length]) => sum + length, 0))
+  if (rest.length > 0) yield rest
+}
+
+/** Reads the entries that `encodeWindows` has written. */
+export async function* decodeWindows(name: string, sizeBytes: number, next: NextEntry): Pieces {
+  for (let start = 0; start < sizeBytes; start += WINDOW_BYTES) {
+    const size = Math.min(WINDOW_BYTES, sizeBytes - start)
+    const {entry, take} = await next(windowName(name, start), size)
+    if (entry.size !== size) throw new Error(`${name} is incomplete`)
+    for (const [position, length] of extentsOf(entry)) {
+      let offset = start + position
+      for await (const bytes of take(length)) {
+        yield {offset, bytes}
+        offset += bytes.length
+      }
+    }
+  }
+}
+
+/** Yields all bytes of a file, with zeros for its holes. */
+export async function* withZeros(pieces: Pieces, sizeBytes: number): Chunks {
+  let position = 0
+  function* zerosUpTo(end: number): Generator<Buffer> {
+    for (; position < end; position = Math.min(position + PIECE_BYTES, end))
+      yield ZEROS.subarray(0, Math.min(PIECE_BYTES, end - position))
+  }
+
+  for await (const {bytes, offset} of pieces) {
+    yield* zerosUpTo(offset)
+    yield bytes
+    position += bytes.length
+  }
+
+  yield* zerosUpTo(sizeBytes)
+}

@@ -1,0 +1,93 @@
+import {ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellWord} from '../../../../domain/text/shell-words.js'
+import type {Async} from '../../../catalog/payload.js'
+import type {RestorePlan, RestoreRequest} from '../../../catalog/restorer.js'
+import {shortBackupId, UNSIGNED} from '../../../catalog/selection.js'
+import {isEmptyOrNew} from '../../../sources/restore-files.js'
+import {folderOf, formatPath} from '../api/datastores.js'
+import {listVms, selectVm, type Inventory, type Vm} from '../api/vms.js'
+import type {Context} from '../context.js'
+
+const MAX_NAME_LENGTH = 80
+
+/** The VM that a restore creates. */
+export interface Goal {
+  readonly name: string
+  /** True for a second VM next to the original, which needs another UUID and other MAC addresses. */
+  readonly isClone: boolean
+  /** The VM that is replaced. */
+  readonly original?: Vm
+}
+
+/** Decides which VM a restore creates. Fails with `already-exists` if its name is taken, and with `refused` for a doubtful backup. */
+export function goalOf(
+  {esxi, settings}: Context,
+  request: RestoreRequest,
+  inventory: Inventory,
+): Result<Goal, Failure> {
+  const {as, backup, inPlace, isNamed} = request
+  return safeTry(function* () {
+    const original = as === undefined ? yield* selectVm(inventory, settings) : undefined
+    const isClone = as !== undefined || (original !== undefined && !inPlace)
+    if (!isClone && !isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
+      const doubt = backup.from === undefined ? UNSIGNED : `is from ${backup.from}`
+      return fail('refused', `${backup.id} ${doubt}`, {hint: `To restore it anyway: --backup ${shellWord(backup.id)}`})
+    }
+
+    if (original !== undefined && inPlace) return ok({name: original.name, isClone, original})
+    if (as !== undefined && (as.length > MAX_NAME_LENGTH || !/^\S(?:.*\S)?$/.test(as) || /\p{Cc}/u.test(as)))
+      return fail('invalid-parameter', `--as: ${JSON.stringify(as)} is not a valid name for an ESXi VM`, {
+        hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
+      })
+    const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
+    // A clone under the name of the service would become its VM, with the wrong addresses and without a network.
+    const isReserved = isClone && name === settings.vm && settings.uuid === undefined
+    if (isReserved || inventory.vms.some((vm) => vm.name === name))
+      return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {hint: 'Choose another one with --as'})
+    return ok({name, isClone})
+  })
+}
+
+export function checkFolder({isResumed}: RestoreRequest, folder: string): Result<void, Failure> {
+  if (isResumed || isEmptyOrNew(folder)) return ok()
+  return fail('already-exists', `${folder} is not an empty folder`, {hint: 'Choose a new folder'})
+}
+
+export function planRestore(context: Context, request: RestoreRequest): Async<RestorePlan> {
+  const {esxi, service, settings} = context
+  const {backup, isResumed, target} = request
+  const id = shortBackupId(backup.id)
+  const preview = {service: service.name, backup: backup.id}
+  return safeTry(async function* () {
+    if (target !== undefined) {
+      yield* checkFolder(request, target)
+      return ok({preview: {...preview, target}, text: `would restore ${id} to ${target}`, warnings: []})
+    }
+
+    const inventory = yield* listVms(esxi)
+    const goal = goalOf(context, request, inventory)
+    // The interrupted attempt may have registered the VM already.
+    if (isResumed && goal.isErr() && goal.error.kind === 'already-exists')
+      return ok({preview, text: `would complete the restore of ${id}`, warnings: []})
+    const {isClone, name, original} = yield* goal
+    const described = {...preview, host: esxi.name, name, inPlace: original !== undefined}
+    if (original === undefined) {
+      const network = isClone ? 'new MAC addresses and its network disconnected' : 'its original MAC addresses'
+      const text = `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with ${network}`
+      const mayExist = !isClone && inventory.invalid.length > 0
+      const warning = `${esxi.name} has invalid VMs. If ${settings.vm} is one of them, unregister it before it comes back`
+      return ok({preview: described, text, warnings: mayExist ? [warning] : []})
+    }
+
+    const steps = [
+      `would upload ${id} to a new folder on ${esxi.name}`,
+      ...(original.isRunning ? [`would ${original.hasTools ? 'shut down' : 'power off'} ${name}`] : []),
+      `would unregister ${name}, and keep its files and snapshots in ${formatPath(folderOf(original.vmx))}`,
+      `would register the restored VM as ${name}${original.isRunning ? ', and start it' : ''}`,
+    ]
+    const warnings = ['ESXi forgets the autostart setting and the permissions of a VM that is registered again']
+    const confirmation = {question: `Replace the VM ${name} on ${esxi.name}?`, name}
+    return ok({preview: described, text: steps.join('\n'), warnings, confirmation})
+  })
+}

@@ -1,0 +1,122 @@
+import {randomUUID} from 'node:crypto'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail, failAsync, failure, type Failure} from '../../../../domain/failure.js'
+import type {Async} from '../../../catalog/payload.js'
+import type {Sandbox, TestGuest} from '../../../catalog/restorer.js'
+import {notTestable} from '../../../catalog/test-outcome.js'
+import {Esxi} from '../api/client.js'
+import {findAtTop, formatPath} from '../api/datastores.js'
+import {readHardware} from '../api/devices.js'
+import {listVms, powerOff, powerOn, refresh, register, unregister, type Vm} from '../api/vms.js'
+import {inSession, type Context} from '../context.js'
+import {restoredVmx} from '../format/restored-vmx.js'
+import {deleteUpload, uploadVm} from './upload.js'
+
+const PREFIX = 'homelab-test-'
+const FOLDER = /^homelab-test-(\d{8}-\d{6}-[\da-z]{4})-[\w.-]+$/
+const MAX_NAME_LENGTH = 80
+const NO_PROGRAMS = 'the autopilot runs no programs in ESXi VMs'
+const BOOT_MS = 600_000
+/** How long to wait for VMware Tools if they were not running in the original. */
+const RUN_MS = 180_000
+
+/** Returns the run of the restore test that has created a folder; undefined for other folders. */
+export function testRunOf(folder: string): string | undefined {
+  return FOLDER.exec(folder)?.[1]
+}
+
+/** Boots backups on the host, without NICs or host devices. A test VM is known by its folder, which exists before the VM does. */
+export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' | 'restore'> {
+  const {esxi, service} = context
+  return {
+    list: (isSelected) =>
+      inSession(context, () => findAtTop(esxi, `${PREFIX}*`)).map((found) => {
+        const folders = [...new Set(found.map(({path}) => path))]
+        const selected = folders.filter((folder) => {
+          const run = testRunOf(folder)
+          return run !== undefined && isSelected(run)
+        })
+        return selected.map((folder) => testGuest(context, folder, false))
+      }),
+    prepare: () => okAsync({failedUnits: [], silent: NO_PROGRAMS}),
+    restore(run, data) {
+      const folder = `${PREFIX}${run}-${service.name}`.slice(0, MAX_NAME_LENGTH)
+      const identity = {name: folder, uuid: randomUUID(), network: 'none'} as const
+      const create = () =>
+        safeTry(async function* () {
+          const {dropped, saved, vmx} = yield* uploadVm(context, {
+            data,
+            folder,
+            configure: (vm, disks) => restoredVmx(vm.vmx, disks, identity),
+          }).mapErr((failed) => (failed.kind === 'check-failed' || isBadDisk(failed) ? failed : notTestable(failed)))
+          const guest = {...testGuest(context, folder, saved.hadTools), lacks: dropped}
+          const registered = await register(esxi, vmx, folder)
+          if (registered.isErr()) await guest.delete()
+          return registered.map(() => guest)
+        })
+      return esxi.session.transfer(() => inSession(context, create))
+    },
+  }
+}
+
+/** True if the host could not read an uploaded disk, which is a fault of the backup. */
+function isBadDisk({details, kind}: Failure): boolean {
+  return kind === 'task-failed' && details?.['fault'] !== undefined
+}
+
+/** @param expectsTools true if VMware Tools were running when the backup was made */
+function testGuest(context: Context, folder: string, expectsTools: boolean): TestGuest {
+  const {esxi} = context
+  const registered = (client: Esxi): Async<readonly Vm[]> =>
+    listVms(client).map(({vms}) => vms.filter(({vmx}) => vmx.path.startsWith(`${folder}/`)))
+  const withVm = <T>(work: (vm: Vm) => Async<T>): Async<T> =>
+    inSession(context, () =>
+      registered(esxi).andThen(([vm]) => (vm ? work(vm) : fail('not-found', `${folder} is not registered`))),
+    )
+
+  return {
+    name: folder,
+    label: `${folder} (on ${esxi.name})`,
+    isolate: () => withVm((vm) => checkIsolated(esxi, vm, folder)),
+    start: () => withVm((vm) => powerOn(esxi, vm)).map(() => undefined),
+    watch: (signal) => withVm((vm) => watchBoot(new Esxi(esxi.session, signal), vm, expectsTools)),
+    execute: () => failAsync('not-supported', NO_PROGRAMS),
+    delete: () =>
+      inSession(context, () =>
+        safeTry(async function* () {
+          const steady = esxi.uninterrupted()
+          for (const vm of yield* registered(steady)) {
+            yield* powerOff(steady, vm)
+            yield* unregister(steady, vm)
+          }
+
+          return deleteUpload(steady, folder)
+        }),
+      ),
+  }
+}
+
+/** Asks the host what it has made of the `.vmx` file, instead of trusting the filter that wrote it. */
+function checkIsolated(esxi: Esxi, vm: Vm, folder: string): Async<void> {
+  return readHardware(esxi, vm.ref).andThen(({connections, disks}) => {
+    const foreign = disks.filter(({file, leftOut}) => leftOut !== undefined || file?.path.split('/')[0] !== folder)
+    const found = [...connections, ...foreign.map(({file, slot}) => (file === undefined ? slot : formatPath(file)))]
+    return found.length === 0 ? ok() : fail('refused', `the test VM is not isolated: it has ${found.join(', ')}`)
+  })
+}
+
+function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): Async<string> {
+  const late = 'VMware Tools have not started within 10 minutes, although they ran in the original'
+  const poll = (): Async<string | undefined> =>
+    refresh(esxi, vm).andThen(({hasTools, isRunning}) => {
+      if (!isRunning) return fail('check-failed', 'the VM has stopped again')
+      return ok(hasTools ? 'VMware Tools are running' : undefined)
+    })
+  return esxi.waitFor(expectsTools ? BOOT_MS : RUN_MS, late, poll).orElse((failed) => {
+    if (failed.kind !== 'timeout') return err(failed)
+    if (expectsTools) return err(failure('check-failed', late))
+    // A VM without an operating system stays powered on too.
+    const message = `the VM was restored and ran for ${RUN_MS / 60_000} minutes, but showed no sign that it has booted`
+    return err(notTestable(failure('check-failed', message, {hint: 'Install VMware Tools in the VM'})))
+  })
+}

@@ -1,0 +1,61 @@
+import fs from 'node:fs/promises'
+import path from 'node:path'
+import {err, ok, safeTry} from 'neverthrow'
+import type {Async} from '../../../catalog/payload.js'
+import type {BackupData} from '../../../catalog/restorer.js'
+import {tryFiles} from '../../../sources/unpack.js'
+import {ThrownFailure} from '../api/thrown.js'
+import {NVRAM_FILE, readArchive, VMX_FILE, type SavedVm} from '../format/archive.js'
+import {formatDescriptor} from '../format/descriptor.js'
+import {restoredVmx, type RestoredVmx} from '../format/restored-vmx.js'
+import type {Pieces} from '../format/windows.js'
+
+/** Writes the files of a VM into a folder on this machine, with holes. The `.vmx` file appears only if the backup is intact. */
+export function restoreToFolder(
+  {open}: BackupData,
+  folder: string,
+  name: string,
+): Async<{readonly saved: SavedVm; readonly dropped: RestoredVmx['dropped']}> {
+  const write = (file: string, bytes: Buffer): Async<void> =>
+    tryFiles(`write ${path.join(folder, file)}`, () => fs.writeFile(path.join(folder, file), bytes, {mode: 0o600}))
+  return safeTry(async function* () {
+    yield* tryFiles(`create ${folder}`, () => fs.mkdir(folder, {recursive: true, mode: 0o700}))
+    const saved = yield* readArchive(yield* open(), (vm, read) =>
+      safeTry(async function* () {
+        for (const layer of vm.disks.flatMap(({layers}) => layers)) {
+          yield* writeSparse(path.join(folder, layer.descriptor.dataFile), read(layer), layer.sizeBytes)
+          yield* write(layer.name, formatDescriptor(layer.descriptor))
+        }
+
+        return ok(vm)
+      }),
+    )
+    const tops = new Map(saved.disks.map(({layers, slot}) => [slot, layers.at(-1)!.name]))
+    const {dropped, vmx} = restoredVmx(saved.vmx, tops, {name, network: 'original'})
+    if (saved.nvram !== undefined) yield* write(NVRAM_FILE, saved.nvram)
+    yield* write(VMX_FILE, vmx.toBuffer())
+    return ok({saved, dropped})
+  })
+}
+
+function writeSparse(file: string, pieces: Pieces, sizeBytes: number): Async<void> {
+  return tryFiles(`write ${file}`, async () => {
+    const handle = await fs.open(file, 'w', 0o600)
+    try {
+      for await (const {bytes, offset} of pieces) {
+        // A full disk first shortens a write, and only fails the next one.
+        for (let done = 0; done < bytes.length;)
+          done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten
+      }
+
+      await handle.truncate(sizeBytes)
+      await handle.sync()
+      return ok()
+    } catch (error) {
+      if (error instanceof ThrownFailure) return err(error.failure)
+      throw error
+    } finally {
+      await handle.close()
+    }
+  }).andThen((written) => written)
+}

@@ -1,0 +1,222 @@
+import {Readable} from 'node:stream'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, leavesOpen, type Failure} from '../../../../domain/failure.js'
+import {formatSize} from '../../../../domain/text/size.js'
+import {withCleanup, type Async} from '../../../catalog/payload.js'
+import type {BackupData} from '../../../catalog/restorer.js'
+import {inPhase, startMeter, type Meter} from '../../../programs/progress.js'
+import {drain, type Chunks} from '../../../programs/streams.js'
+import {isReplicaAtFault} from '../../../sources/unpack.js'
+import type {Esxi} from '../api/client.js'
+import {
+  childOf,
+  copyAsThinDisk,
+  deleteFolder,
+  findAtTop,
+  hostPath,
+  listDatastores,
+  makeFolder,
+  type Datastore,
+  type DatastorePath,
+} from '../api/datastores.js'
+import {RETRY_PAUSES_MS, upload} from '../api/files.js'
+import type {Context} from '../context.js'
+import {dataBytes, NVRAM_FILE, readArchive, VMX_FILE, type ReadLayer, type SavedVm} from '../format/archive.js'
+import {descriptorName, formatDescriptor} from '../format/descriptor.js'
+import type {RestoredVmx} from '../format/restored-vmx.js'
+import {withZeros} from '../format/windows.js'
+
+/** The subfolder for the chains, until they have been converted to thin disks. */
+const CHAINS = 'upload'
+
+export interface UploadOrder {
+  readonly data: BackupData
+  /** Name of the new folder, which is created at the top of each datastore that receives a file. */
+  readonly folder: string
+  /** Returns the `.vmx` file for the restored VM. @param disks file names by slot */
+  configure(saved: SavedVm, disks: ReadonlyMap<string, string>, datastores: readonly Datastore[]): RestoredVmx
+}
+
+export interface Uploaded {
+  readonly vmx: DatastorePath
+  readonly saved: SavedVm
+  readonly dropped: RestoredVmx['dropped']
+}
+
+/** Where the files of a restored VM go. */
+interface Placement {
+  readonly home: DatastorePath
+  /** Returns the folder for a disk that was on this datastore. */
+  folderFor(datastore: string): DatastorePath
+}
+
+/** Writes a backup into a new folder as a VM with thin disks, without registering it. Deletes the folder if that fails. */
+export function uploadVm(context: Context, order: UploadOrder): Async<Uploaded> {
+  const {esxi} = context
+  const uploaded = safeTry(async function* () {
+    const datastores = yield* listDatastores(esxi)
+    const {placement, saved} = yield* uploadChains(context, order, datastores)
+    const {folderFor, home} = placement
+    const files = new Map<string, string>()
+    for (const {datastore, layers, slot} of saved.disks) {
+      const folder = folderFor(datastore)
+      const top = childOf(childOf(folder, CHAINS), layers.at(-1)!.name)
+      const name = descriptorName(slot, 0)
+      yield* inPhase('creating thin disks', () => copyAsThinDisk(esxi, top, childOf(folder, name)))
+      files.set(slot, folder.datastore === home.datastore ? name : hostPath(childOf(folder, name), datastores))
+    }
+
+    for (const folder of foldersOf(saved, placement)) yield* deleteFolder(esxi, childOf(folder, CHAINS))
+    const {dropped, vmx} = order.configure(saved, files, datastores)
+    if (saved.nvram !== undefined) yield* uploadSmall(esxi, childOf(home, NVRAM_FILE), saved.nvram)
+    yield* uploadSmall(esxi, childOf(home, VMX_FILE), vmx.toBuffer())
+    return ok({vmx: childOf(home, VMX_FILE), saved, dropped})
+  })
+  return uploaded.orElse((failed) =>
+    deleteUpload(esxi.uninterrupted(), order.folder)
+      .mapErr(() => withLeftover(failed, order.folder))
+      .andThen(() => err(failed)),
+  )
+}
+
+/** After an outage, the restore has to stay open, because only its next attempt knows the folder. */
+function withLeftover(failed: Failure, folder: string): Failure {
+  if (!leavesOpen(failed))
+    return {...failed, message: `${failed.message}. The folder ${folder} may be left on the host`}
+  const hint = `Run the same command again, which also deletes the incomplete folder ${folder}`
+  return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
+}
+
+/** Deletes the folder of an upload from all datastores. */
+export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
+  return safeTry(async function* () {
+    for (const found of yield* findAtTop(esxi, folder)) if (found.path === folder) yield* deleteFolder(esxi, found)
+    return ok()
+  })
+}
+
+/** `/folder` cannot resume an upload. After a broken one, the backup is read again, and the finished files are skipped. */
+function uploadChains(
+  context: Context,
+  {data, folder}: UploadOrder,
+  datastores: readonly Datastore[],
+): Async<{readonly saved: SavedVm; readonly placement: Placement}> {
+  const {esxi} = context
+  const finished = new Set<string>()
+  const attempt = (saved: SavedVm, read: ReadLayer, meter: Meter) =>
+    safeTry(async function* () {
+      const placement = yield* place(context, saved, folder, datastores)
+      yield* checkSpace(saved, placement, datastores, data.backup.sizeBytes)
+      for (const parent of foldersOf(saved, placement)) {
+        if (finished.has(parent.datastore)) continue
+        yield* makeFolder(esxi, parent)
+        yield* makeFolder(esxi, childOf(parent, CHAINS))
+        finished.add(parent.datastore)
+      }
+
+      let sentBytes = 0
+      async function* counted(chunks: Chunks): Chunks {
+        for await (const chunk of chunks) {
+          yield chunk
+          sentBytes += chunk.length
+          meter.set(sentBytes, dataBytes(saved.disks))
+        }
+      }
+
+      for (const {datastore, layers} of saved.disks) {
+        const parent = childOf(placement.folderFor(datastore), CHAINS)
+        for (const layer of layers) {
+          const {descriptor, name, sizeBytes} = layer
+          const body = counted(withZeros(read(layer), sizeBytes))
+          if (finished.has(name)) {
+            await drain(body)
+            continue
+          }
+
+          yield* upload(esxi, childOf(parent, descriptor.dataFile), body, sizeBytes)
+          yield* uploadSmall(esxi, childOf(parent, name), formatDescriptor(descriptor))
+          finished.add(name)
+        }
+      }
+
+      return ok({saved, placement})
+    })
+
+  return retried(esxi, () => {
+    // This meter starts before that of the destination, so the progress shows the bytes that travel to the host.
+    const meter = startMeter()
+    const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
+    return withCleanup(read, async () => meter.end())
+  })
+}
+
+function uploadSmall(esxi: Esxi, file: DatastorePath, bytes: Buffer): Async<void> {
+  return retried(esxi, () => upload(esxi, file, Readable.from([bytes]), bytes.length))
+}
+
+function retried<T>({session, signal}: Esxi, attempt: () => Async<T>): Async<T> {
+  return safeTry(async function* () {
+    for (const pauseMs of RETRY_PAUSES_MS) {
+      const result = await attempt()
+      if (result.isOk() || result.error.kind !== 'unreachable' || isReplicaAtFault(result.error)) return result
+      await session.clock.sleep(pauseMs, signal)
+    }
+
+    return ok(yield* attempt())
+  })
+}
+
+/** The datastores in a backup only choose among those of the host. If one is gone, the one with the most free space is used. */
+function place(
+  {esxi, settings}: Context,
+  saved: SavedVm,
+  folder: string,
+  datastores: readonly Datastore[],
+): Result<Placement, Failure> {
+  const usable = datastores.filter(({isAccessible}) => isAccessible).toSorted((a, b) => b.freeBytes - a.freeBytes)
+  const names = usable.map(({name}) => name)
+  const {restoreDatastore: chosen} = settings
+  const fallback = chosen ?? names[0]
+  if (fallback === undefined || !names.includes(fallback))
+    return fail('config-invalid', `${esxi.name} has no accessible datastore ${chosen ?? 'for the restore'}`, {
+      hint: `Set restore_datastore to one of its datastores: ${names.join(', ') || 'none'}`,
+    })
+  const folderFor = (datastore: string): DatastorePath => ({
+    datastore: chosen === undefined && names.includes(datastore) ? datastore : fallback,
+    path: folder,
+  })
+  return ok({home: folderFor(saved.datastore), folderFor})
+}
+
+function foldersOf({disks}: SavedVm, {folderFor, home}: Placement): DatastorePath[] {
+  const folders = [home, ...disks.map(({datastore}) => folderFor(datastore))]
+  return [...new Map(folders.map((folder) => [folder.datastore, folder])).values()]
+}
+
+/**
+ * Fails with `no-capacity` before a datastore fills up, which would pause every VM with a thin disk on it.
+ * @param storedBytes the size of the backup, which is an upper limit for that of the thin disks
+ */
+function checkSpace(
+  saved: SavedVm,
+  placement: Placement,
+  datastores: readonly Datastore[],
+  storedBytes: number,
+): Result<void, Failure> {
+  for (const {freeBytes, name} of datastores) {
+    const uploadBytes = dataBytes(
+      saved.disks.filter(({datastore}) => placement.folderFor(datastore).datastore === name),
+    )
+    const neededBytes = uploadBytes + Math.min(uploadBytes, storedBytes)
+    if (neededBytes > freeBytes)
+      return fail(
+        'no-capacity',
+        `${name} has ${formatSize(freeBytes)} free, but the restore needs ${formatSize(neededBytes)}`,
+        {
+          hint: 'Disks arrive at their full size before they are made thin. Free some space, or set restore_datastore',
+        },
+      )
+  }
+
+  return ok()
+}

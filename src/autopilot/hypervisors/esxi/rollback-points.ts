@@ -1,0 +1,58 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {timeOfRun} from '../../settings/run.js'
+import type {RollbackPoint, Undoer} from '../../settings/update.js'
+import {createSnapshot, removeSnapshot, revertToSnapshot, settledSnapshots, type VmSnapshot} from './api/snapshots.js'
+import {isRestricted} from './api/soap.js'
+import {findVm, powerOn, type Vm} from './api/vms.js'
+import {inSession, type Context} from './context.js'
+
+const PREFIX = 'homelab-update-'
+const NAME = /^homelab-update-(\d{8}-\d{6}-[\da-z]{4})$/
+const WITHOUT_SNAPSHOT = 'To update without a rollback point, set snapshot: false in update'
+
+/** Undoes updates with snapshots. They have no memory, so the guest boots after a rollback. */
+export function rollbackPoints(context: Context): Undoer {
+  const {esxi, settings} = context
+  const withSnapshots = async <T>(work: (vm: Vm, snapshots: readonly VmSnapshot[]) => Async<T>) =>
+    inSession(context, () =>
+      findVm(esxi, settings).andThen((vm) => settledSnapshots(esxi, vm).andThen((snapshots) => work(vm, snapshots))),
+    )
+
+  return {
+    keep: (run) =>
+      withSnapshots((vm, snapshots) => {
+        const point = pointOf(run)
+        if (snapshots.some(({name}) => name === point.id)) return okAsync(point)
+        const description = 'The state before an update. The homelab autopilot removes this snapshot.'
+        return createSnapshot(esxi, vm, {name: point.id, description, quiesce: false})
+          .map(() => point)
+          .mapErr((failed) => (isRestricted(failed) ? {...failed, hint: WITHOUT_SNAPSHOT} : failed))
+      }),
+    rollBack: ({id}) =>
+      withSnapshots((vm, snapshots) =>
+        safeTry(async function* () {
+          const snapshot = snapshots.find(({name}) => name === id)
+          if (snapshot === undefined) return fail('not-found', `${vm.name} has no snapshot ${id}`)
+          yield* revertToSnapshot(esxi, vm, snapshot)
+          yield* powerOn(esxi, vm)
+          return ok()
+        }),
+      ),
+    waysBack: () =>
+      withSnapshots((_, snapshots) => {
+        const runs = snapshots.flatMap(({name}) => NAME.exec(name)?.[1] ?? [])
+        return okAsync(runs.map((run) => pointOf(run)).sort((a, b) => b.time - a.time))
+      }),
+    forget: ({id}) =>
+      withSnapshots((vm, snapshots) => {
+        const snapshot = snapshots.find(({name}) => name === id)
+        return snapshot === undefined ? okAsync() : removeSnapshot(esxi, vm, snapshot)
+      }),
+  }
+}
+
+function pointOf(run: string): RollbackPoint {
+  return {id: `${PREFIX}${run}`, run, time: timeOfRun(run)}
+}

@@ -1,0 +1,39 @@
+import type {Secret} from '../../domain/text/secret.js'
+import type {ResultAsync} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+
+/** An entry of `esxi_hosts`. */
+export interface EsxiHost {
+  readonly name: string
+  /** `HOST` or `HOST:PORT` */
+  readonly address: string
+  readonly user: string
+  readonly password: () => ResultAsync<Secret, Failure>
+  /** SHA-256 of the certificate. Without it, a public authority must have signed the certificate. */
+  readonly fingerprint?: string
+}
+
+export const ESXI_BACKUP_MODES = ['snapshot', 'quiesce', 'shutdown'] as const
+export type EsxiBackupMode = (typeof ESXI_BACKUP_MODES)[number]
+
+/** The VM of a service of type `esxi`. */
+export interface EsxiVmSettings {
+  readonly host: EsxiHost
+  /** Name of the VM on the host. */
+  readonly vm: string
+  /** BIOS UUID in lower case. If it is set, the name only decides between VMs that share the UUID. */
+  readonly uuid?: string
+  readonly backupMode: EsxiBackupMode
+  /** Datastore for restored VMs and test VMs. Default: each disk returns to its own datastore. */
+  readonly restoreDatastore?: string
+}
+
+/** Returns the URL of a host; null if the address is not `HOST` or `HOST:PORT`. */
+export function esxiUrl(address: string): URL | null {
+  return /^[^\s/@?#\\]+$/.test(address) ? URL.parse(`https://${address}`) : null
+}
+
+/** Returns the host name or IP address of a host, without the port. */
+export function esxiHostname({address}: Pick<EsxiHost, 'address'>): string {
+  return (esxiUrl(address)?.hostname ?? address).replaceAll(/^\[|\]$/g, '')
+}

@@ -1,5 +1,6 @@
 import {createHash, type Hash, randomBytes} from 'node:crypto'
 
+import {HEAD_BYTES} from '../import/ovf.js'
 import {HttpError} from './body.js'
 
 import type {IncomingMessage} from 'node:http'
@@ -44,13 +45,19 @@ export async function receiveUpload(
       }
 
       const algorithm = fields['checksum-algorithm']
-      const {size, hash} = await reader.file(
+      const {size, hash, head} = await reader.file(
         algorithm !== undefined && DIGESTS.includes(algorithm) ? algorithm : 'sha256',
       )
       request.resume()
       return {
         fields: {...fields, filename},
-        upload: {filename, size, path: `/var/tmp/pveupload-${randomBytes(16).toString('hex')}`, digest: () => hash},
+        upload: {
+          filename,
+          size,
+          head,
+          path: `/var/tmp/pveupload-${randomBytes(16).toString('hex')}`,
+          digest: () => hash,
+        },
       }
     }
 
@@ -109,15 +116,17 @@ class Reader {
     return Buffer.concat(parts).toString('utf8')
   }
 
-  /** Size and hash of a file. */
-  async file(algorithm: string): Promise<{size: number; hash: string}> {
+  /** Size, hash and first bytes of a file. */
+  async file(algorithm: string): Promise<{size: number; hash: string; head: Buffer}> {
     const hash: Hash = createHash(algorithm)
+    const head: Buffer[] = []
     let size = 0
     await this.content((chunk) => {
+      if (size < HEAD_BYTES) head.push(Buffer.from(chunk))
       size += chunk.length
       hash.update(chunk)
     })
-    return {size, hash: hash.digest('hex')}
+    return {size, hash: hash.digest('hex'), head: Buffer.concat(head)}
   }
 
   /** Passes on the content up to the next boundary, and skips that. */

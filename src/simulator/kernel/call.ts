@@ -18,6 +18,8 @@ export interface Upload {
   readonly size: number
   /** Temporary path on the node, which task logs contain. */
   readonly path: string
+  /** The first bytes of the content. */
+  readonly head: Buffer
   /** Hash of the content, in hex. */
   digest(algorithm: string): string
 }

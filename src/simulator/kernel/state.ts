@@ -240,6 +240,10 @@ export interface StorageRecord {
   readonly isCreateOnly?: boolean
   /** Nodes without the storage's volume group or pool. */
   readonly missingOn?: readonly string[]
+  /** Why the nodes cannot log in to the host of an `esxi` storage. */
+  readonly activationError?: string
+  /** `SALT:SHA-256` of the password of an `esxi` storage. */
+  readonly passwordHash?: string
 }
 
 export interface VolumeRecord {

@@ -1,4 +1,5 @@
 import {checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
+import {checkWorkingStorage} from '../import/sources.js'
 import {die, paramError} from '../kernel/pve-error.js'
 import {hasContent, storageConfig} from '../storage/volumes.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
@@ -123,6 +124,7 @@ function checkImportSource(call: Call, vmid: number, key: string, source: string
     paramError({[key]: `import-from: '${source}' has wrong type '${content}' - needs to be 'images' or 'import'`})
   }
 
+  checkWorkingStorage(call, key, source)
   if (content === 'images' && owner !== undefined) {
     const guest = call.world.store.of('guests').get(owner)
     if (guest) {

@@ -65,7 +65,13 @@ export async function createQemu(call: Call): Promise<string> {
     }
 
     if (call.flag('ha-managed')) manageByHa(call, task)
-    if (call.flag('start') && !call.flag('ha-managed')) autostart(call, task)
+    if (call.flag('live-restore')) {
+      // The real server starts the VM before it copies the disks. Without a disk to import, it does not start the VM at all.
+      if (drivesOf(options).some(([, drive]) => drive.properties.has('import-from'))) {
+        await startVm(world, node, vmid, task)
+        task.log('restore-drive jobs finished successfully, removing all tracking block devices')
+      }
+    } else if (call.flag('start') && !call.flag('ha-managed')) autostart(call, task)
   })
 }
 

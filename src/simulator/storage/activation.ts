@@ -10,10 +10,11 @@ export function isActiveOn(storage: StorageRecord, node: string): boolean {
 
 /**
  * Activates a storage on a node.
- * @throws PveError 500 for a missing volume group or pool
+ * @throws PveError 500 for a missing volume group or pool, or a failed login
  */
 export function checkActivation(storage: StorageRecord, node: string): void {
   if (!isEnabledOn(storage, node) || isActiveOn(storage, node)) return
+  if (storage.activationError !== undefined) die(storage.activationError)
   const {config, storage: id, type} = storage
   if (type !== 'zfspool') die(`no such volume group '${config['vgname']}'`)
   die(

@@ -129,6 +129,7 @@ function space(
   storage: string,
   node: string,
 ): Pick<StorageRecord, 'filesystem' | 'totalBytes' | 'usedBytes'> {
+  if (type === 'esxi') return {totalBytes: 0, usedBytes: 0}
   const place = ['vgname', 'thinpool', 'pool', 'export', 'share', 'datastore', 'server'] as const
   const keys = place.filter((option) => config[option] !== undefined)
   const same =

@@ -1,3 +1,4 @@
+import {esxiVms, vmxName} from '../import/esxi-host.js'
 import {addressOf, mayAccessVolume} from './access.js'
 import {linkedBase} from './volume-path.js'
 import {guestSize, volumesOn} from './volumes.js'
@@ -31,6 +32,17 @@ export function listContent(
   storage: StorageRecord,
   {content, vmid}: {readonly content?: string | undefined; readonly vmid?: number | undefined},
 ): Entry[] {
+  if (storage.type === 'esxi') {
+    if (content !== undefined && content !== 'import') return []
+    return esxiVms(call.world, storage).map((vm) => ({
+      volid: `${storage.storage}:${vmxName(vm)}`,
+      content: 'import',
+      format: 'vmx',
+      name: vm.name,
+      size: 0,
+    }))
+  }
+
   const enabled = String(storage.config['content'] ?? '').split(',')
   return volumesOn(call.world, storage, call.node)
     .map((volume) => ({volume, kind: contentOf(call.world, volume)}))

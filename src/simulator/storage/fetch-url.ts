@@ -2,12 +2,15 @@ import {createHash} from 'node:crypto'
 import {request} from 'node:http'
 
 import {withTimeLimit} from '../../domain/time/time-limit.js'
+import {HEAD_BYTES} from '../import/ovf.js'
 import {PveError} from '../kernel/pve-error.js'
 
 /** Result of a download: its content is counted and hashed, but not stored. */
 export interface Fetched {
   readonly size: number
   readonly digest: string
+  /** The first bytes of the content. */
+  readonly head: Buffer
 }
 
 /** HTTP headers of a URL. */
@@ -29,13 +32,15 @@ export async function fetchUrl(
 ): Promise<Fetched> {
   const response = await open(url, 'GET', signal)
   const hash = createHash(algorithm)
+  const head: Buffer[] = []
   let size = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {
+    if (size < HEAD_BYTES) head.push(chunk)
     hash.update(chunk)
     size += chunk.length
   }
 
-  return {size, digest: hash.digest('hex')}
+  return {size, digest: hash.digest('hex'), head: Buffer.concat(head)}
 }
 
 /** Requests the headers of a URL with the network of this computer. */

@@ -65,6 +65,7 @@ const FIXED =
 /** Exceptions: types that allow changing one of these options. */
 const CHANGEABLE = dictionary<readonly string[]>({
   cephfs: ['monhost'],
+  esxi: ['server'],
   glusterfs: ['server'],
   lvm: ['snapshot-as-volume-chain'],
   rbd: ['monhost', 'pool'],

@@ -220,7 +220,6 @@ const TYPES = dictionary<StorageType>({
     content: ['import'],
     defaultContent: ['import'],
     formats: [],
-    shared: true,
     features: {},
     required: ['server', 'username'],
     noun: 'esxi',

@@ -56,6 +56,9 @@ function parseFile(volname: string): VolumeName {
   const image = /^(\d+)\/(\S+)$/.exec(volname)
   if (image) return {content: 'images', name: image[2]!, vmid: Number(image[1]), ...imageFormat(image[2]!)}
 
+  const member = /^import\/([^/]+\.ova\/[\w .+=-]+\.(qcow2|raw|vmdk))$/.exec(volname)
+  if (member) return {content: 'import', name: member[1]!, format: `ova+${member[2]}`, isBase: false}
+
   const [, content = '', name = ''] = /^(\w+)\/([^/]+)$/.exec(volname) ?? []
   const plain = (format: string): VolumeName => ({content, name, format, isBase: false})
   switch (content) {
@@ -120,8 +123,13 @@ function parseDevice(type: string, volname: string): VolumeName {
     return die(`unable to parse iscsi volume name '${volname}'`)
   }
 
-  if (type === 'esxi')
-    return {content: 'import', name: volname, format: volname.endsWith('.vmx') ? 'vmx' : 'vmdk', isBase: false}
+  if (type === 'esxi') {
+    if (!/^[^/]+\/[^/]+\/./.test(volname)) die(`failed to parse volname '${volname}'`)
+    // A disk counts as an image without an owner, so reading it needs Datastore.Allocate.
+    const isVmx = volname.endsWith('.vmx')
+    return {content: isVmx ? 'import' : 'images', name: volname, format: isVmx ? 'vmx' : 'vmdk', isBase: false}
+  }
+
   // names of devices contain the VMID; linked clones also contain their base, if the storage needs it
   const match = /^(?:((?:base|basevol)-\d+-\S+)\/)?((vm|base|subvol|basevol)-(\d+)-[^\s/]+)$/.exec(volname)
   const isForeign =

@@ -1,8 +1,9 @@
 import {backupContents} from '../../guest/backup-contents.js'
+import {importMetadata} from '../../import/sources.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import {checkVolumeAccess} from '../../storage/access.js'
 import {isActiveOn} from '../../storage/activation.js'
 import {ordered} from '../../storage/config.js'
-import {storageType} from '../../storage/types.js'
 import {findVolume, hasContent, storageConfig, storageOnNode, validFormats} from '../../storage/volumes.js'
 import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 import {rrdPoints} from '../../views/rrd.js'
@@ -100,11 +101,9 @@ export const nodeStorageRoutes: Routes = {
 
   'GET /nodes/{node}/storage/{storage}/import-metadata'(call) {
     const storage = storageOnNode(call.world, call.required('storage'), call.node)
-    return die(
-      storageType(storage.type).content.includes('import')
-        ? `unable to read the metadata of '${call.required('volume')}'`
-        : `storage type '${storage.type}' does not support import`,
-    )
+    const volname = call.required('volume')
+    checkVolumeAccess(call, {storage, volname, volid: `${storage.storage}:${volname}`})
+    return importMetadata(call.world, call.node, storage, volname)
   },
 }
 

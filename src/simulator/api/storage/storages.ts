@@ -1,5 +1,6 @@
 import {removeAcl} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
+import {withEsxiLogin} from '../../import/esxi-host.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {checkActivation} from '../../storage/activation.js'
 import {newStorage, ordered, storageAnswer, storageDigest, updatedConfig} from '../../storage/config.js'
@@ -25,9 +26,11 @@ export const storageRoutes: Routes = {
   'POST /storage'(call) {
     const {world} = call
     const [id, type] = [call.required('storage'), call.required('type')]
-    const record = newStorage(world, id, type, call.params, call.node)
+    const password = call.text('password')
+    const record = withEsxiLogin(world, newStorage(world, id, type, call.params, call.node), password)
     const create = (): Json => {
       if (world.store.of('storages').has(id)) die(`storage ID '${id}' already defined`)
+      if (type === 'esxi' && password === undefined) die('missing password')
       checkActivation(record, call.node)
       world.store.of('storages').put(id, record)
       return {storage: id, type}
@@ -47,7 +50,7 @@ export const storageRoutes: Routes = {
       }
 
       const config = updatedConfig(storage, call.params, call.list('delete'))
-      world.store.of('storages').put(id, {...storage, config})
+      world.store.of('storages').put(id, withEsxiLogin(world, {...storage, config}, call.text('password')))
       return {storage: id, type: storage.type}
     }
 

@@ -1,3 +1,4 @@
+import {descriptorIn} from '../../import/ovf.js'
 import {die, errorText, paramError} from '../../kernel/pve-error.js'
 import {applianceList, applianceSize} from '../../storage/appliances.js'
 import {fetchUrl, headUrl} from '../../storage/fetch-url.js'
@@ -50,7 +51,7 @@ export const storageTransferRoutes: Routes = {
         die(`import failed: command '${command}' failed: exit code 1`)
       }
 
-      putFile(world, node, target, {size: upload.size, ...inside(target)})
+      putFile(world, node, target, {size: upload.size, ...inside(target, upload.head)})
       task.log('finished file import successfully')
     })
   },
@@ -85,7 +86,7 @@ export const storageTransferRoutes: Routes = {
       if (compression !== undefined) task.log(`decompressing downloaded file from ${target.path}.tmp to ${target.path}`)
       if (!hasRoom(world, target.storage, node, fetched.size))
         die(`download failed: unable to write '${target.path}': No space left on device`)
-      putFile(world, node, target, {size: fetched.size, ...inside(target)})
+      putFile(world, node, target, {size: fetched.size, ...inside(target, fetched.head)})
       task.log(`download of '${url}' to '${target.path}' finished`)
     })
   },
@@ -180,8 +181,10 @@ function compareChecksum(task: Task, said: string, got: string, expected: string
   die(`checksum mismatch: got '${got}' != expect '${expected}'`)
 }
 
-function inside({content, filename}: FileTarget) {
-  return content === 'vztmpl' ? {inside: templateFacts(filename)} : {}
+function inside({content, filename}: FileTarget, head: Buffer) {
+  if (content === 'vztmpl') return {inside: templateFacts(filename)}
+  const descriptor = filename.endsWith('.ova') ? descriptorIn(head) : undefined
+  return descriptor === undefined ? {} : {inside: {descriptor}}
 }
 
 function requireSkopeo({node, world}: Call, purpose: string): void {

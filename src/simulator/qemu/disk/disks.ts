@@ -1,4 +1,5 @@
 import {dictionary} from '../../../domain/dictionary.js'
+import {foreignDisk} from '../../import/sources.js'
 import {die} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type VolumeRecord} from '../../kernel/state.js'
 import {allocateVolume} from '../../storage/allocate.js'
@@ -188,6 +189,22 @@ export function imageFormat(world: World, storageId: string, drive: Drive): stri
   return formats.includes(wanted) || storageType(storage.type).layout === 'file' ? wanted : defaultFormat(storage)
 }
 
+/** The size, the written data and the format of the disk that `import-from` names. */
+async function importSource(
+  world: World,
+  node: string,
+  source: string,
+  progress: Progress,
+): Promise<Pick<VolumeRecord, 'format' | 'size' | 'used'>> {
+  const foreign = await foreignDisk(world, node, source)
+  if (foreign?.isInArchive === true) progress.log(`extracting ${source}`)
+  if (foreign !== undefined) return {...foreign, format: 'vmdk'}
+  const volid = splitVolid(source) ?? die(`importing from '${source}' failed: No such file or directory`)
+  const storage = storageOnNode(world, volid.storage, node)
+  const volume = findVolume(world, source, node) ?? die(missingVolume(storage.type, source))
+  return {...volume, format: parseVolumeName(storage, volume.volid.slice(volume.storage.length + 1)).format}
+}
+
 async function importImage(
   world: World,
   request: DiskRequest,
@@ -197,19 +214,9 @@ async function importImage(
   source: string,
   progress: Progress,
 ): Promise<VolumeRecord> {
-  const volid = splitVolid(source)
-  const from = volid ? findVolume(world, source, request.node) : undefined
-  if (volid && !from) {
-    const storage = storageOnNode(world, volid.storage, request.node)
-    die(missingVolume(storage.type, source))
-  }
-
-  if (!from) return die(`importing from '${source}' failed: No such file or directory`)
+  const from = await importSource(world, request.node, source, progress)
+  const sourceFormat = from.format
   const storage = storageConfig(world, storageId)
-  const {format: sourceFormat} = parseVolumeName(
-    storageConfig(world, from.storage),
-    from.volid.slice(from.storage.length + 1),
-  )
   const wanted = drive.properties.get('format')
   const fits = validFormats(storage).includes(sourceFormat)
   progress.log(`${key}: importing disk '${source}'...`)

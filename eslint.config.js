@@ -74,7 +74,19 @@ const LAYERS = {
 const TOPICS = [
   ...['text', 'time', 'process', 'output', 'terminal', 'operation'],
   ...['access', 'lookup', 'task', 'shell', 'guest', 'node', 'storage', 'cluster', 'entry'],
-  ...['guest-config', 'device', 'placement', 'file', 'create', 'clone', 'template', 'backup', 'snapshot', 'job'],
+  ...[
+    'guest-config',
+    'device',
+    'placement',
+    'file',
+    'create',
+    'clone',
+    'import',
+    'template',
+    'backup',
+    'snapshot',
+    'job',
+  ],
   ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]
 

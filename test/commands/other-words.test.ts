@@ -196,7 +196,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm protect db': 'proxmox vm set NAME --protection',
   'vm convert db': 'proxmox vm template NAME',
   'vm export db': 'proxmox export KIND NAME, or: homelab proxmox backup run GUEST',
-  'vm import disk.qcow2': 'proxmox vm disk import NAME DISK',
   'cp file.txt db:/tmp': 'proxmox vm file push NAME LOCAL REMOTE',
   'logs db': 'proxmox task list --guest db',
   logs: 'proxmox task list --guest NAME',

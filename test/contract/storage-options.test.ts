@@ -24,14 +24,16 @@ const VALUE: Readonly<Record<string, number | string>> = {
   thinpool: 'data',
 }
 const PATHS = /^(?:path|export|subdir|mountpoint)$/
-const FLAGS = /^(?:create-.*|mkdir|fuse|krbd|nocow|saferemove|sparse|tagged_only|snapshot-as-volume-chain)$/
+const FLAGS =
+  /^(?:create-.*|mkdir|fuse|krbd|nocow|saferemove|skip-cert-verification|sparse|tagged_only|snapshot-as-volume-chain)$/
 
 const valueOf = (option: string) => VALUE[option] ?? (PATHS.test(option) ? '/srv' : FLAGS.test(option) ? 1 : 'text')
 
 describe('options of storages', () => {
   for (const version of ['7.4', '8.4', '9.2'] as const) {
     for (const type of STORAGE_TYPES) {
-      const {changeable, fixed, required, secret} = storageTypeOf(type)!
+      const {changeable, fixed, required, secret, since: first = version} = storageTypeOf(type)!
+      if (Number(first) > Number(version)) continue
       const known = (option: string) => {
         const since = releaseOf(option)?.since
         return since === undefined || Number(since) <= Number(version)

@@ -130,8 +130,8 @@ function forApi(asked: Asked, isParameter: boolean): Candidate[] {
   )
 }
 
-/** Commands whose first argument is the name of something new. */
-const CREATING = /^(context add|proxmox (vm|lxc) create|proxmox storage add \w+)$/
+/** Commands whose first argument is the name of something that the cluster does not have yet. */
+const CREATING = /^(context add|proxmox (vm|lxc) create|proxmox vm import|proxmox storage add \w+)$/
 /** The kind of a topic's arguments, if their names do not show it. */
 const TOPICS: readonly (readonly [RegExp, kind: string])[] = [
   [/^proxmox snapshot/, 'guest'],

@@ -268,6 +268,7 @@ proxmox storage add btrfs --path: /storage Datastore.Allocate, /storage Datastor
 proxmox storage add cephfs --monhost: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add cifs --password-stdin --server --share --username: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add dir --content --path: /storage Datastore.Allocate, /storage Datastore.Audit
+proxmox storage add esxi --password-stdin --server --skip-cert-verification --username: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add iscsi --portal --target: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage add lvm: ?
 proxmox storage add lvmthin: ?
@@ -372,6 +373,8 @@ proxmox vm disk resize: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM
 proxmox vm exec: /vms VM.Audit, /vms VM.Monitor
 proxmox vm file pull: /vms VM.Audit, /vms VM.Monitor
 proxmox vm file push: /vms VM.Audit, /vms VM.Monitor
+proxmox vm import --bridge --name --quiet --start --storage --unique --yes: /nodes Sys.Audit, /sdn SDN.Use, /storage Datastore.Allocate, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Config.CDROM, /vms VM.Config.CPU, /vms VM.Config.Disk, /vms VM.Config.HWType, /vms VM.Config.Memory, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.PowerMgmt
+proxmox vm import --bridge --storage --yes: /nodes Sys.Audit, /sdn SDN.Use, /storage Datastore.Allocate, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Config.CDROM, /vms VM.Config.CPU, /vms VM.Config.Disk, /vms VM.Config.HWType, /vms VM.Config.Memory, /vms VM.Config.Network, /vms VM.Config.Options
 proxmox vm ip --cidr: /vms VM.Audit, /vms VM.Monitor
 proxmox vm list --columns --ips: /vms VM.Audit, /vms VM.Monitor
 proxmox vm list --columns: /vms VM.Audit

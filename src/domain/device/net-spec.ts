@@ -27,6 +27,12 @@ const MAC = {
   matches: /^[\dA-Fa-f][02468ACEace](?::[\dA-Fa-f]{2}){5}$/,
   hint: 'Use e.g. BC:24:11:00:00:01; the second digit must be even',
 }
+
+/** True if a NIC can have this MAC address. */
+export function isNicAddress(mac: string): boolean {
+  return MAC.matches.test(mac)
+}
+
 const OCTET = '(?:25[0-5]|2[0-4]\\d|1?\\d?\\d)'
 const IPV4 = `${OCTET}(?:\\.${OCTET}){3}`
 const VLAN = {matches: /^(?:[1-9]\d{0,2}|[1-3]\d{3}|40[0-8]\d|409[0-4])$/, hint: 'Use a number from 1 to 4094'}

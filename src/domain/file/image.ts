@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
 import {shellWord} from '../text/shell-words.js'
 import {fail, type Failure} from '../failure.js'
+import {normalFileName} from './file.js'
 
 /** Number of hexadecimal digits of each checksum algorithm. */
 const DIGEST_LENGTHS = dictionary<number>({
@@ -24,6 +25,8 @@ export type ImageRef =
   | {readonly kind: 'url'; readonly url: string; readonly file: string; readonly checksum?: Checksum}
   /** A file of the node; only root@pam may name one. */
   | {readonly kind: 'path'; readonly path: string}
+
+type UrlRef = Extract<ImageRef, {kind: 'url'}>
 
 /** `sha256:9f86d0…`, or only the digest. */
 export function parseChecksum(text: string): Result<Checksum, Failure> {
@@ -49,18 +52,20 @@ export function parseChecksum(text: string): Result<Checksum, Failure> {
  * existing file with that name was already checked.
  */
 export function parseImage(text: string, checksum: Checksum | undefined): Result<ImageRef, Failure> {
-  if (/^https?:\/\//i.test(text)) return parseUrl(text, checksum)
+  if (/^[^?#]*\.ova(?:[?#]|$)/i.test(text)) {
+    // An address can contain a password or a token.
+    const source = text.includes('://') ? 'URL' : shellWord(text)
+    return fail('usage', '--image: an OVA file contains a whole VM, not a single disk', {
+      hint: `To import the VM: homelab proxmox vm import ${source}`,
+      details: {field: 'image'},
+    })
+  }
+
+  if (/^https?:\/\//i.test(text)) return parseUrl(text, checksum, '--image', EXTENSIONS)
   if (checksum !== undefined) {
     return fail('usage', '--checksum can only be used with a download', {
       hint: 'Leave out --checksum for an existing volume',
       details: {field: 'checksum'},
-    })
-  }
-
-  if (/\.ova$/i.test(text)) {
-    return fail('usage', `--image: "${text}" is an archive with several files`, {
-      hint: `Choose a disk in it: ${text}/DISK.vmdk. To list them: homelab proxmox api get /nodes/NODE/storage/STORAGE/import-metadata -d volume=${shellWord(text)}`,
-      details: {field: 'image', value: text},
     })
   }
 
@@ -79,28 +84,50 @@ export function parseImage(text: string, checksum: Checksum | undefined): Result
 const EXTENSIONS = dictionary<string>({img: 'qcow2', qcow2: 'qcow2', raw: 'raw', vmdk: 'vmdk'})
 
 /** The name of a downloaded file on the storage; undefined if Proxmox VE cannot import it. */
-export function importName(url: string, checksum?: Checksum): string | undefined {
+export function importName(url: string, checksum?: Checksum, formats = EXTENSIONS): string | undefined {
   const {pathname} = new URL(url)
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
   const [, stem = '', extension = ''] = /^(.+)\.([^.]+)$/.exec(last.replaceAll(/[^\w.+=-]/g, '_')) ?? []
-  const format = EXTENSIONS[extension.toLowerCase()]
-  const mark = checksum === undefined ? '' : `-${checksum.algorithm}-${checksum.value.slice(0, 16)}`
-  return format === undefined ? undefined : `${stem}${mark}.${format}`
+  const format = formats[extension.toLowerCase()]
+  return format === undefined ? undefined : `${withChecksum(stem, checksum)}.${format}`
 }
 
-function parseUrl(text: string, checksum: Checksum | undefined): Result<ImageRef, Failure> {
+/** Adds the start of a checksum to a file name without its extension. */
+export function withChecksum(stem: string, checksum: Checksum | undefined): string {
+  return checksum === undefined ? stem : `${stem}-${checksum.algorithm}-${checksum.value.slice(0, 16)}`
+}
+
+/** Parses the address of an OVA file. Fails with `usage`. */
+export function parseOvaUrl(text: string, checksum: Checksum | undefined): Result<UrlRef, Failure> {
+  return parseUrl(text, checksum, 'SOURCE', dictionary({ova: 'ova'})).map((ova) => ({
+    ...ova,
+    file: normalFileName(ova.file),
+  }))
+}
+
+/**
+ * @param field the flag or argument, for messages
+ * @param formats the format of each accepted extension
+ */
+function parseUrl(
+  text: string,
+  checksum: Checksum | undefined,
+  field: string,
+  formats: typeof EXTENSIONS,
+): Result<UrlRef, Failure> {
   const bad = (why: string, hint: string): Result<never, Failure> =>
-    fail('usage', `--image: ${why}`, {hint, details: {field: 'image'}})
-  if (!URL.canParse(text)) return bad(`invalid address "${text}"`, 'Use https://HOST/PATH/FILE.qcow2')
+    fail('usage', `${field}: ${why}`, {hint, details: {field: field.replace('--', '').toLowerCase()}})
+  if (!URL.canParse(text))
+    return bad(`invalid address "${text}"`, `Use https://HOST/PATH/FILE.${Object.values(formats)[0]}`)
   const url = new URL(text)
   // The URL is written to task logs that others may read.
   if (url.username !== '' || url.password !== '')
     return bad('the address contains a password', 'Download the file yourself, upload it, and use its volume')
-  const file = importName(text, checksum)
+  const file = importName(text, checksum, formats)
   if (file === undefined) {
     return bad(
       `cannot import a file "${url.pathname.slice(url.pathname.lastIndexOf('/') + 1)}"`,
-      `Proxmox VE imports ${Object.keys(EXTENSIONS).join(', ')}. Unpack other files first, upload them, and use the volume`,
+      `Proxmox VE imports ${Object.keys(formats).join(', ')}. Unpack other files first, upload them, and use the volume`,
     )
   }
 

@@ -12,6 +12,11 @@ export interface NodeStorage {
   readonly promisedBytes?: number
 }
 
+/** True if a storage keeps files of this content type. An ESXi storage has the type `import` too, but only lists VMs. */
+export function holdsFiles(storage: NodeStorage, content: string): boolean {
+  return storage.content.includes(content) && storage.type !== 'esxi'
+}
+
 export function holdsDisksOf(storage: NodeStorage, type: 'lxc' | 'qemu'): boolean {
   return storage.content.includes(type === 'qemu' ? 'images' : 'rootdir')
 }

@@ -11,6 +11,7 @@ export const STORAGE_TYPES = [
   'rbd',
   'cephfs',
   'pbs',
+  'esxi',
 ] as const
 export type StorageTypeName = (typeof STORAGE_TYPES)[number]
 
@@ -19,12 +20,15 @@ export interface StorageType {
   readonly content: readonly string[]
   readonly defaultContent: readonly string[]
   readonly shared: 'always' | 'as-defined' | 'never'
+  /** Options that a new storage needs. They cannot be changed later, unless they are also in `changeable`. */
   readonly required: readonly string[]
   /** Options that cannot be changed later. */
   readonly fixed: readonly string[]
   readonly changeable: readonly string[]
   /** Options that replies never contain, such as passwords. */
   readonly secret: readonly string[]
+  /** The first release with this type; absent if all have it. */
+  readonly since?: `${number}.${number}`
 }
 
 export const CONTENT_TYPES = ['images', 'rootdir', 'iso', 'vztmpl', 'backup', 'snippets', 'import'] as const
@@ -146,6 +150,16 @@ const TYPES: Readonly<Record<StorageTypeName, StorageType>> = {
     changeable: [...BACKUP_OPTIONS, 'fingerprint', 'namespace', 'port', 'username'],
     secret: ['encryption-key', 'master-pubkey', 'password'],
   },
+  esxi: {
+    content: ['import'],
+    defaultContent: ['import'],
+    shared: 'always',
+    required: ['server', 'username'],
+    fixed: [],
+    changeable: ['port', 'server', 'skip-cert-verification', 'username'],
+    secret: ['password'],
+    since: '8.2',
+  },
 }
 
 export function storageTypeOf(type: string): StorageType | undefined {
@@ -155,7 +169,6 @@ export function storageTypeOf(type: string): StorageType | undefined {
 /** Types that are always shared. */
 export const SHARED_TYPES: ReadonlySet<string> = new Set([
   ...STORAGE_TYPES.filter((type) => TYPES[type].shared === 'always'),
-  'esxi',
   'glusterfs',
   'iscsidirect',
   'zfs',
@@ -171,6 +184,7 @@ export const BOOLEAN_OPTIONS: ReadonlySet<string> = new Set([
   'nocow',
   'saferemove',
   'shared',
+  'skip-cert-verification',
   'sparse',
   'tagged_only',
   CHAIN,

@@ -46,7 +46,7 @@ export interface Finish extends SetupSteps {
   readonly isRunning?: boolean
   /** The last step, before the guest is started. */
   readonly last?: {
-    readonly step: 'template'
+    readonly step: 'template' | 'verify'
     readonly run: (guest: FreshGuest, waitOptions: WaitOptions) => Promise<Result<TaskReport | undefined, Failure>>
   }
   readonly start: boolean
@@ -55,7 +55,7 @@ export interface Finish extends SetupSteps {
 }
 
 export interface FinishStep {
-  readonly step: 'configure' | 'download' | 'fetch' | 'finish' | 'resize' | 'start' | 'template' | 'wait'
+  readonly step: 'configure' | 'download' | 'fetch' | 'finish' | 'resize' | 'start' | 'template' | 'verify' | 'wait'
   readonly task?: TaskReport
 }
 

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {formatSize} from '../../domain/text/size.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
+import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
 import {FileArrivals} from '../file/arrival.js'
@@ -80,7 +80,7 @@ export function importStorage(
   storages: readonly NodeStorage[],
   named: string | undefined,
 ): Result<NodeStorage, Failure> {
-  const able = storages.filter((one) => one.node === node && one.available && one.content.includes('import'))
+  const able = storages.filter((one) => one.node === node && one.available && holdsFiles(one, 'import'))
   const desired = named === undefined ? able : able.filter((one) => one.storage === named)
   const [only, another] = desired
   if (only !== undefined && another === undefined) return ok(only)

@@ -34,6 +34,7 @@ export type GuestSource =
       /** False if the file already existed. */
       readonly downloaded?: boolean
     }
+  | {readonly kind: 'esxi' | 'ova' | 'ovf'; readonly name: string; readonly volume: string}
   | {readonly kind: 'iso'; readonly volume: string}
   | {readonly kind: 'oci'; readonly volume: string; readonly reference: string}
   | {readonly kind: 'template'; readonly name?: string; readonly vmid: number; readonly node: string}

@@ -7,7 +7,7 @@ import {nodeNotFound} from '../../domain/node/node.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
+import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {ReleaseGate} from '../access/release.js'
 
 export interface PlacementRequest {
@@ -17,9 +17,6 @@ export interface PlacementRequest {
 
 /** A storage on one of its nodes. */
 export type FilePlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'> & {readonly node: string}
-
-/** These hold images, but are read-only. */
-const READ_ONLY: ReadonlySet<string | undefined> = new Set(['esxi'])
 
 /**
  * The storage for a new file. If there are several, the user has to choose.
@@ -33,7 +30,7 @@ export function choosePlace(
 ): Result<FilePlace, Failure> {
   const unknown = unknownPlace(resources, request)
   if (unknown !== undefined) return err(unknown)
-  const desired = placesOf(content, resources, {node: request.node}).filter(({type}) => !READ_ONLY.has(type))
+  const desired = placesOf(content, resources, {node: request.node})
   const able = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
   const places = able.filter((one, index) => !one.shared || able.findIndex((each) => isSame(each, one)) === index)
   const [only, another] = places
@@ -60,7 +57,7 @@ export function placesOf(
     (one) =>
       one.available &&
       online.has(one.node) &&
-      one.content.includes(content) &&
+      holdsFiles(one, content) &&
       (node === undefined || one.node === node) &&
       (storage === undefined || one.storage === storage),
   )
@@ -84,7 +81,7 @@ export function unseenPlaces(
   return resources.storages
     .filter(
       (one) =>
-        one.content.includes(content) &&
+        holdsFiles(one, content) &&
         (request.node === undefined || one.node === request.node) &&
         (request.storage === undefined || one.storage === request.storage) &&
         !seen.some((other) => isSame(one, other)),
@@ -139,7 +136,7 @@ function noPlace(
   const first = resources.storages.find((one) => one.storage === storage && (node === undefined || one.node === node))
   if (first === undefined)
     return failure('refused', `no active storage for ${plural}${where}`, {hint, details: {reason: 'storage-content'}})
-  if (first.content.includes(content) && !READ_ONLY.has(first.type)) {
+  if (holdsFiles(first, content)) {
     return failure('refused', `storage "${storage}" is not active${where === '' ? ' on any node' : where}`, {
       hint: 'Check the mount and its server. To list storages: homelab proxmox storage list',
       details: {reason: 'storage-inactive', storage},

@@ -86,7 +86,8 @@ export class StorageChangeService extends Service {
     parallel: number,
   ): ResultAsync<Plan<AdditionPreview, StorageOutcome>, Failure> {
     return checkNewStorage(request)
-      .asyncAndThen((checked) => this.supported(checked.values).map(() => checked))
+      .asyncAndThen((checked) => this.supportsType(checked.type).map(() => checked))
+      .andThen((checked) => this.supported(checked.values).map(() => checked))
       .andThen((checked) =>
         ResultAsync.combine([this.definitions.list(), this.cluster.resources('node')] as const).andThen(
           ([definitions, resources]) => {
@@ -202,9 +203,14 @@ export class StorageChangeService extends Service {
         this.storages
           .find(storage)
           .andThen((found) => (isDefinedSo(found, {type, values}) ? okAsync(undefined) : errAsync(failed)))
-          .mapErr(() => failed),
+          .mapErr(() => (type === 'esxi' ? explainEsxiLogin(failed) : failed)),
       ),
     )
+  }
+
+  private supportsType(type: string): ResultAsync<void, Failure> {
+    const since = storageTypeOf(type)?.since
+    return since === undefined ? okAsync(undefined) : this.releases.require(`a storage of type ${type}`, since)
   }
 
   private supported(values: StorageValues): ResultAsync<void, Failure> {
@@ -216,6 +222,18 @@ export class StorageChangeService extends Service {
         before.andThen(() => this.releases.require(what, since, 'Leave this option out on this server')),
       okAsync(undefined),
     )
+  }
+}
+
+/** Explains why a node cannot log in to an ESXi host. Proxmox VE cannot pin its certificate, so a self-signed one fails. */
+function explainEsxiLogin(failed: Failure): Failure {
+  if (/incorrect user ?name or password/i.test(failed.message))
+    return {...failed, kind: 'authentication', hint: 'Check --username and the password of the ESXi host'}
+  if (!/verify certificate|certificate.verify.failed/i.test(failed.message)) return failed
+  return {
+    ...failed,
+    kind: 'certificate-untrusted',
+    hint: 'Install the CA certificate of the ESXi host on every node, and use the host name from its certificate. On a network that you trust, add --skip-cert-verification instead',
   }
 }
 
@@ -261,10 +279,8 @@ function possibleChange(
       })
     }
 
-    if (
-      known.fixed.includes(option) ||
-      (known.required.includes(option) && (remove.includes(option) || option !== 'server'))
-    )
+    const canChange = option === 'server' || known.changeable.includes(option)
+    if (known.fixed.includes(option) || (known.required.includes(option) && (remove.includes(option) || !canChange)))
       return fail('refused', `${option} of storage "${definition.storage}" cannot change`, {
         hint: `Remove the storage and add it again with the right ${option}; its contents are kept`,
         details: {field: option, storage: definition.storage},

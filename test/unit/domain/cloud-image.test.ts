@@ -29,7 +29,7 @@ describe('the image of a cloud', () => {
     expect(wrong('https://example.com/a.qcow2.xz')).to.contain('cannot import a file "a.qcow2.xz"')
     expect(wrong('https://example.com/')).to.contain('cannot import a file')
     expect(wrong('https://me:pw@example.com/a.qcow2')).to.equal('--image: the address contains a password')
-    expect(wrong('local:import/appliance.ova')).to.contain('is an archive')
+    expect(wrong('local:import/appliance.ova')).to.contain('contains a whole VM')
     expect(parseImage('local:import/appliance.ova/disk-1.vmdk', undefined).isOk()).to.equal(true)
     expect(wrong('debian.qcow2')).to.contain('invalid volume or address')
   })

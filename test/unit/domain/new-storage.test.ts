@@ -120,7 +120,7 @@ describe('types of storages', () => {
       const type = storageTypeOf(name)!
       for (const option of type.required) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'required'])
       for (const option of type.fixed) expect(optionKind(name, option), option).to.be.oneOf(['fixed', 'optional'])
-      for (const option of [...type.changeable, ...type.secret])
+      for (const option of [...type.changeable, ...type.secret].filter((key) => !type.required.includes(key)))
         expect(optionKind(name, option), option).to.be.oneOf(['optional', 'fixed'])
       expect(type.content).to.include.members([...type.defaultContent])
     })

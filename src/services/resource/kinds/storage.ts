@@ -68,9 +68,10 @@ const KEY = 'encryption-key'
 
 /** The schema describes all types together. These are the options that the plugin of one type marks as `fixed`. */
 function fixedKeys(name: string): string[] {
-  const {fixed = [], required = []} = storageTypeOf(name) ?? {}
+  const {changeable = [], fixed = [], required = []} = storageTypeOf(name) ?? {}
   const ofFiles = ['cifs', 'dir', 'nfs'].includes(name) ? ['snapshot-as-volume-chain'] : []
-  return [...required, ...fixed.filter((key) => key !== 'mountpoint'), ...ofFiles]
+  const location = required.filter((key) => !changeable.includes(key))
+  return [...location, ...fixed.filter((key) => key !== 'mountpoint'), ...ofFiles]
 }
 
 /** Options that only some types have. */

@@ -1,0 +1,139 @@
+import {Args} from '@oclif/core'
+import {defined} from '../../domain/defined.js'
+import {parseNetChoices, parseStorageChoices, unconnectedNics, type DeviceChoices} from '../../domain/import/devices.js'
+import type {SourceVm} from '../../domain/import/metadata.js'
+import type {ImportSource} from '../../domain/import/source.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {VmImportService, type VmImportRequest} from '../../services/import/import.js'
+import {ImportSourceService} from '../../services/import/sources.js'
+import {OvaTransferService, type RemoteOva, type TransferPlan} from '../../services/import/transfer.js'
+import {BaseCommand} from '../base-command.js'
+import {applyOptions, carryOut, confirm} from '../change.js'
+import {guestRequest} from '../create/description.js'
+import {ceilingOf} from '../placement-flags.js'
+import {IMPORT_TIMEOUT_MS, importFlags, type ImportFlags} from './flags.js'
+import {remoteOva} from './ova.js'
+import {importedText, importPlanText, transferPlanText} from './text.js'
+
+const QUESTION = 'Import this VM?'
+/** The prompts are loaded only on a terminal. */
+const questions = () => import('./questions.js')
+
+/** Brings the source to a storage if necessary, asks for what the importer does not know, and imports the VM. */
+export abstract class VmImportCommand extends BaseCommand {
+  static override args = {
+    source: Args.string({
+      description: 'Name of a VM on an ESXi storage, or the name, volume ID, local path or URL of an OVA file.',
+    }),
+  }
+
+  static override flags = importFlags
+
+  override async run(): Promise<object> {
+    const parsed = await this.parse(VmImportCommand)
+    const wanted = parsed.args.source
+    const flags = {...parsed.flags, timeout: parsed.flags.timeout ?? IMPORT_TIMEOUT_MS}
+    const choices: DeviceChoices = {
+      bridge: flags.bridge,
+      nets: this.unwrap(parseNetChoices(flags.net ?? [])),
+      storages: this.unwrap(parseStorageChoices(flags.disk ?? [])),
+      isUnique: flags.unique,
+    }
+    const context = {runtime: this.runtime, signal: this.signal, onClose: this.onClose.bind(this)}
+    const ova = await this.unwrap(remoteOva(wanted ?? '', flags, context))
+    if (ova === undefined) return this.importVm(await this.findSource(wanted, flags.node), choices, flags)
+    const transfer = await this.planTransfer(ova, flags)
+    if (transfer.changes && flags['dry-run'])
+      return carryOut(this, transfer, flags, {planned: transferPlanText, done: () => ''})
+    return this.importVm(await this.transfer(transfer, flags), choices, flags)
+  }
+
+  private async findSource(wanted: string | undefined, node: string | undefined): Promise<ImportSource> {
+    const service = await this.use(ImportSourceService)
+    if (wanted === undefined && this.prompt.possible) {
+      const {sources, unread} = await this.unwrap(service.list(node))
+      for (const {message} of unread) await this.warning(message)
+      if (sources.length > 0) return this.unwrap((await questions()).askSource(sources, this.signal))
+    }
+
+    return this.unwrap(service.find(wanted, node))
+  }
+
+  private async planTransfer(ova: RemoteOva, flags: ImportFlags): Promise<TransferPlan> {
+    const transfers = await this.use(OvaTransferService)
+    if (ova.kind === 'file') this.progress.start(`calculate the checksum of ${ova.name}`)
+    const target = {node: flags.node, storage: flags.storage, imageStorage: flags['image-storage']}
+    const plan = await this.unwrap(transfers.plan(ova, target))
+    this.progress.stop()
+    if (plan.changes && flags['print-native'])
+      this.fail('usage', '--print-native needs an OVA file that is already on a storage', {
+        hint: 'Run "homelab proxmox image upload" or "homelab proxmox image download" first, and import that volume',
+      })
+    return plan
+  }
+
+  private async transfer(plan: TransferPlan, flags: ImportFlags): Promise<ImportSource> {
+    const {action, node, volume} = plan.preview
+    for (const warning of plan.warnings) await this.warning(warning)
+    if (plan.changes) {
+      // A script without --yes fails now, and not after a long transfer.
+      if (!this.prompt.possible) await confirm(this, QUESTION, flags)
+      this.progress.start(`${action} ${volume}`)
+      await this.unwrap(plan.apply(applyOptions(this, flags)))
+      this.progress.stop()
+      const removal = `homelab proxmox image delete ${shellWord(volume)} --node ${shellWord(node)}`
+      this.note(`stored the OVA file on ${node}; to delete it after the import: ${removal}`)
+    }
+
+    // Other nodes can have their own file with this volume id.
+    return this.findSource(volume, node)
+  }
+
+  private async importVm(source: ImportSource, given: DeviceChoices, flags: ImportFlags): Promise<object> {
+    const vm = await this.unwrap((await this.use(ImportSourceService)).read(source))
+    const choices = await this.withBridges(source, vm, given)
+    const imports = await this.use(VmImportService)
+    const planOn = async (storage: string | undefined) =>
+      imports.planImport({...(await this.request({...flags, storage})), source, vm, choices})
+    let planned = await planOn(flags.storage)
+    const storages = planned.isErr() && planned.error.kind === 'usage' ? planned.error.details?.['storages'] : undefined
+    if (Array.isArray(storages) && this.prompt.possible)
+      planned = await planOn(await this.unwrap((await questions()).askStorage(storages, this.signal)))
+    const plan = this.unwrap(planned)
+    return carryOut(
+      this,
+      plan,
+      {...flags, yes: false},
+      {
+        planned: importPlanText,
+        // The plan is shown even with --yes, because it is the only record of what was left out.
+        question: async () => {
+          this.note(importPlanText(plan.preview))
+          await confirm(this, QUESTION, flags)
+        },
+        progress: `import ${plan.preview.name}`,
+        done: importedText,
+      },
+    )
+  }
+
+  private async withBridges(source: ImportSource, vm: SourceVm, choices: DeviceChoices): Promise<DeviceChoices> {
+    const open = unconnectedNics(vm, choices).filter(({slot}) => !choices.nets.has(slot))
+    if (open.length === 0 || !this.prompt.possible) return choices
+    const bridges = await (await this.use(ImportSourceService)).bridges(source)
+    const answers = await this.unwrap((await questions()).askNets(open, bridges, this.signal))
+    return {...choices, nets: new Map([...choices.nets, ...this.unwrap(parseNetChoices(answers))])}
+  }
+
+  private async request(flags: ImportFlags): Promise<Omit<VmImportRequest, 'choices' | 'source' | 'vm'>> {
+    const {name, node, overcommit, pool, start, storage, vmid} = flags
+    const options = {name: '', node, overcommit, pool, start, storage, vmid, memoryCeiling: ceilingOf(flags)}
+    const request = this.unwrap(guestRequest('qemu', options, {context: await this.settings(), waitFor: []}))
+    return {
+      ...request,
+      name,
+      allowDuplicate: flags['allow-duplicate'],
+      ...defined({workingStorage: flags['working-storage']}),
+    }
+  }
+}

@@ -17,6 +17,8 @@ if [ "${1-}" != --inside ]; then
   exec "$0" --inside no "$@"
 fi
 has_namespace=$2
+# No test needs these certificates, and parsing them triples the start-up time of every Node process.
+unset NODE_EXTRA_CA_CERTS
 shift 2
 [ "$1" = --minimal ] || exec "$@"
 shift

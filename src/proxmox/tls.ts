@@ -1,6 +1,7 @@
 import tls from 'node:tls'
 
 import {dictionary} from '../domain/dictionary.js'
+import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
@@ -107,6 +108,9 @@ export function dial(
   return socket
 }
 
+/** Shared by all connections to pinned certificates, because creating it costs a fifth of a handshake. */
+const contextWithoutCas = memoize((_: void) => tls.createSecureContext({ca: []}))
+
 /**
  * If a fingerprint is expected, it is compared after the handshake. The empty list of CAs saves the time to parse those of the
  * system. Sessions are not resumed, because the server would then send no certificate to compare.
@@ -115,7 +119,7 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
   switch (trust.kind) {
     case 'pin':
     case 'any-of':
-      return {rejectUnauthorized: false, ca: []}
+      return {rejectUnauthorized: false, secureContext: contextWithoutCas()}
     case 'ca':
       return {rejectUnauthorized: true, ca: trust.pem}
     case 'system':

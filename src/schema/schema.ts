@@ -1,5 +1,6 @@
 import {existsSync, readFileSync} from 'node:fs'
 import {gunzipSync} from 'node:zlib'
+import {memoize} from '../domain/memoize.js'
 
 /** A Proxmox VE release whose API description is built in. */
 export type PveVersion = '7.4' | '8.4' | '9.2'
@@ -231,7 +232,7 @@ function readData<T>(name: string): T {
   return JSON.parse(gunzipSync(readFileSync(found)).toString('utf8')) as T
 }
 
-/** Reads the built-in description of one version. Takes some milliseconds: load it once and pass it on. */
-export function loadSchema(version: PveVersion): Schema {
-  return new Schema(version, readData(`pve-${version}`), readData<NamedFormats>('formats'))
-}
+/** Returns the built-in API schema of one version. It is read once per process, and all callers share it. */
+export const loadSchema = memoize(
+  (version: PveVersion) => new Schema(version, readData(`pve-${version}`), readData<NamedFormats>('formats')),
+)

@@ -1,4 +1,4 @@
-import {loadSchema, type PveVersion, type Schema} from '../../src/schema/schema.js'
+import {loadSchema, type PveVersion} from '../../src/schema/schema.js'
 import {type RawParams, validateParameters} from '../../src/schema/validate.js'
 
 /** A request as it goes out: the path below `/api2/json`, still URL-encoded, without its query. */
@@ -8,14 +8,6 @@ export interface OutgoingRequest {
   readonly params?: RawParams
 }
 
-const schemas = new Map<PveVersion, Schema>()
-
-function schemaOf(version: PveVersion): Schema {
-  const known = schemas.get(version) ?? loadSchema(version)
-  schemas.set(version, known)
-  return known
-}
-
 /**
  * What a Proxmox VE of this version would object to before it acts on a request: an unknown method (501) or parameters that it refuses (400). An
  * empty list: the request is valid.
@@ -23,7 +15,7 @@ function schemaOf(version: PveVersion): Schema {
 export function requestProblems(version: PveVersion, {method, path, params = {}}: OutgoingRequest): string[] {
   const request = `${method} ${path} on ${version}`
   if (path.includes('?')) return [`${request}: the path has a query; pass it as parameters`]
-  const match = schemaOf(version).match(method, decodeURIComponent(path))
+  const match = loadSchema(version).match(method, decodeURIComponent(path))
   if (match === undefined) return [`${request}: no such method`]
   const merged = mergeParameters(match.pathParams, params)
   const result = merged.ok ? validateParameters(match.method, merged.raw) : merged

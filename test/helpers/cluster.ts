@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import tls from 'node:tls'
 import {queueCommand} from '../../src/simulator/ha/resources.js'
 import type {Interruption} from '../../src/simulator/http/server.js'
 import {startSimulator, type Simulator, type SimulatorOptions} from '../../src/simulator/start-simulator.js'
@@ -10,6 +11,9 @@ import {openConnection} from '../../src/proxmox/connection.js'
 import {runCommand, type RunOptions, type RunningCommand} from './run-command.js'
 import {Pve, type Timing} from '../../src/repositories/pve.js'
 import {outside} from '../../src/cli/process/outside.js'
+
+// If a system prefers P-384, every connection computes a key that the simulator declines. That doubles the cost of a handshake.
+tls.DEFAULT_ECDH_CURVE = 'X25519:P-256:P-384:P-521'
 
 export interface SentRequest {
   readonly method: string

@@ -1,6 +1,7 @@
 import {createPrivateKey, createPublicKey, randomBytes, sign, verify, type KeyObject} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {memoize} from '../../domain/memoize.js'
 import type {Autopilot} from '../autopilot.js'
 
 /** The DER headers that precede the 32 bytes of a private and a public key (RFC 8410). */
@@ -51,7 +52,7 @@ export class SigningKey {
     if (!fs.existsSync(file)) return undefined
     const seed = Buffer.from(fs.readFileSync(file, 'utf8').trim(), 'base64url')
     if (seed.length !== 32) throw new Error(`${file} is not a backup signing key`)
-    return new SigningKey(seed)
+    return importKey(seed.toString('base64url'))
   }
 
   /** Returns the public key and the signature of a manifest, separated by a dot. */
@@ -66,6 +67,9 @@ export class SigningKey {
     return isSigned ? 'signed' : 'changed'
   }
 }
+
+/** The file is read at every use, but OpenSSL needs a millisecond to import a key. */
+const importKey = memoize((seed: string) => new SigningKey(Buffer.from(seed, 'base64url')), 1)
 
 /**
  * Returns this installation's key, and by default generates it unless `folderUse` is `read`. Returns undefined if the key cannot be read,

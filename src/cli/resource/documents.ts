@@ -15,8 +15,6 @@ import {kindNamed, KINDS} from '../../services/resource/stages.js'
 
 /** Parses the texts of resource files. */
 export class DocumentParser {
-  readonly #schemas = new Map<Format, ZodMiniType>()
-
   /** @returns the desired states in the text, or all its problems with their positions */
   parse(text: string, file: string): Result<Desired[], Problem[]> {
     return readValues(text, file, {exactNumbers: true, several: true}).andThen((values) => {
@@ -30,9 +28,7 @@ export class DocumentParser {
     const located = {...read, value: withGuestKind(read.value)}
     const format = formatOf(located.value)
     if (format.isErr()) return err([located.locate(format.error)])
-    const schema = this.#schemas.get(format.value) ?? schemaOf(format.value)
-    this.#schemas.set(format.value, schema)
-
+    const schema = schemaOf(format.value)
     const document = located.value as Document
     const vocabulary: Vocabulary = {knownKeys: (path) => keysAt(schema, path), remedyAt: () => undefined}
     const explain = (issue: $ZodIssue) => explainIssue(issue, document, vocabulary, format.value)

@@ -1,6 +1,7 @@
 import * as z from 'zod/mini'
 
 import {dictionary, type Dictionary} from '../dictionary.js'
+import {memoize} from '../memoize.js'
 import {FLAG, isOn, plainValue, textWhere, type Field} from './fields.js'
 import {isDocument, type Desired, type Document, type FileValue, type SecretReference} from './resource.js'
 import {applyPatch, type Patch, type Settings, type Value} from './settings.js'
@@ -46,8 +47,15 @@ const SECRET_SOURCES = {File: 'file', Env: 'env', Command: 'command'} as const
 
 const OPTION_NAME = /^[a-z][\w.-]*$/i
 
+/** Creating a schema costs many times as much as checking a document with it. */
+const cachedSchema = memoize((format: Format) => createSchema(format, false))
+
 /** The schema of a document, without `kind`. A nested document has no keys that identify it. */
 export function schemaOf(format: Format, isNested = false): z.ZodMiniType {
+  return isNested ? createSchema(format, true) : cachedSchema(format)
+}
+
+function createSchema(format: Format, isNested: boolean): z.ZodMiniType {
   const {fields, nested, required = ['name'], secrets = {}} = format
   const optional = (schema: z.ZodMiniType, description: string) => z.optional(schema).check(z.describe(description))
   const shape: Record<string, z.ZodMiniType> = {}

@@ -1,5 +1,9 @@
+const NORMALIZED = /^(?:[0-9A-F]{2}:){31}[0-9A-F]{2}$/
+
 /** Normalizes to `AA:BB:…`; undefined if it is not a SHA-256 fingerprint. */
 export function normalizeFingerprint(text: string): string | undefined {
+  // Every request compares several fingerprints, which are usually normalized already.
+  if (NORMALIZED.test(text)) return text
   const hex = text
     .trim()
     .replace(/^sha-?256[:=\s]\s*/i, '')

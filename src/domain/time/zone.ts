@@ -1,3 +1,5 @@
+import {memoize} from '../memoize.js'
+
 /** Local date and time in a time zone. */
 export interface ZonedTime {
   readonly year: number
@@ -18,12 +20,23 @@ export function isTimeZone(name: string): boolean {
   }
 }
 
+type ZonedClock = (epochSeconds: number) => ZonedTime
+
+const MAX_CACHED_TIMES = 8192
+
+/** Intl is slow, and a storage forecast applies the retention rules to the same times again and again. */
+const cachedClock = memoize((timeZone: string) => memoize(createClock(timeZone), MAX_CACHED_TIMES))
+
 /**
  * Converts to local time, including daylight saving time. The hour that is repeated in autumn has the same values twice.
  * @param timeZone an IANA name; throws RangeError for one that `isTimeZone` does not know
  * @returns a function from seconds since 1970 to local time
  */
-export function clockOf(timeZone: string): (epochSeconds: number) => ZonedTime {
+export function clockOf(timeZone: string): ZonedClock {
+  return cachedClock(timeZone)
+}
+
+function createClock(timeZone: string): ZonedClock {
   const format = new Intl.DateTimeFormat('en-US', {
     timeZone,
     calendar: 'gregory',

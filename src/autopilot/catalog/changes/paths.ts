@@ -1,4 +1,5 @@
 import {createHash} from 'node:crypto'
+import {memoize} from '../../../domain/memoize.js'
 import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 
@@ -41,14 +42,6 @@ export function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
-export function memoized<T>(compute: (key: string) => T): (key: string) => T {
-  const results = new Map<string, T>()
-  return (key) => {
-    if (!results.has(key)) results.set(key, compute(key))
-    return results.get(key) as T
-  }
-}
-
 /** SQLite's journals are gone whenever their database is closed. */
 const JOURNAL = /-(?:journal|shm|wal)$/
 
@@ -61,7 +54,7 @@ export function volatileTest(patterns: readonly string[], previous: Iterable<Fil
   const tagged = new Set<string>()
   for (const {path} of previous) if (path.endsWith('/CACHEDIR.TAG')) tagged.add(parentOf(path))
   const tagLengths = new Set([...tagged].map((path) => path.length))
-  const isTagged = memoized((directory) => {
+  const isTagged = memoize((directory: string) => {
     for (let end = directory.length; end > 0; end = directory.lastIndexOf('/', end - 1)) {
       if (tagLengths.has(end) && tagged.has(directory.slice(0, end))) return true
     }

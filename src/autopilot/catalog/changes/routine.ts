@@ -1,8 +1,9 @@
+import {memoize} from '../../../domain/memoize.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../programs/paths.js'
 import type {FileEntry} from '../records.js'
 import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from './compare.js'
-import {memoized, nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
+import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
  * Losses are routine once a group has lost this many times the files it ever had at once. Losing files only once, however
@@ -36,9 +37,9 @@ export interface ReportedTree {
 export type Grouping = (file: FileEntry, isGone: boolean) => string[]
 
 export function grouping(reported: readonly ReportedTree[]): Grouping {
-  const seriesOf = memoized(withoutNumbers)
-  const hashOf = memoized(shortHash)
-  const groupsOfSeries = memoized((series) => ({
+  const seriesOf = memoize(withoutNumbers)
+  const hashOf = memoize(shortHash)
+  const groupsOfSeries = memoize((series: string) => ({
     gone: shortHash(`gone ${series}`),
     overwritten: shortHash(`overwritten ${series}`),
   }))

@@ -1,6 +1,7 @@
+import {memoize} from '../../../domain/memoize.js'
 import type {FileEntry} from '../records.js'
 import {isGone, type Loss} from './compare.js'
-import {memoized, parentOf} from './paths.js'
+import {parentOf} from './paths.js'
 
 /** Fewer deleted files are everyday tidying, and fewer overwritten files are everyday editing. */
 const MIN_GONE_FILES = 5
@@ -36,7 +37,7 @@ export interface Tree extends Tally {
 export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, vital: ReadonlySet<string>): Tree[] {
   const root = emptyTree('', undefined)
   const trees = [root]
-  const treeAt = memoized((path) => {
+  const treeAt = memoize((path: string) => {
     let tree = root
     for (const name of path.split('/').filter(Boolean)) {
       let child = tree.children.get(name)

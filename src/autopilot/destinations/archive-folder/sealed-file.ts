@@ -87,7 +87,8 @@ export async function* readSealed(
 ): AsyncGenerator<Uint8Array> {
   let hash = createHash('sha256')
   let offset = 0
-  const memory = reusesMemory ? Buffer.allocUnsafe(BLOCK_BYTES) : undefined
+  // A whole block for every small file would cause a full garbage collection every few files.
+  const memory = reusesMemory ? Buffer.allocUnsafe(Math.max(0, Math.min(BLOCK_BYTES, seal.bytes))) : undefined
   const unchecked: Uint8Array[] = []
   for await (const chunk of folder.read(name, {end: seal.bytes, chunkBytes: CHUNK_BYTES, fromMedium, memory})) {
     hash.update(chunk)

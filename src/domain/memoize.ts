@@ -1,0 +1,16 @@
+/**
+ * Caches the results of a pure function by its argument, which is compared by identity. Callers share the results, and must not
+ * change them.
+ * @param limit the cache is emptied when it has this many results
+ */
+export function memoize<K, V>(compute: (key: K) => V, limit = Number.POSITIVE_INFINITY): (key: K) => V {
+  const results = new Map<K, V>()
+  return (key) => {
+    const cached = results.get(key)
+    if (cached !== undefined || results.has(key)) return cached as V
+    const result = compute(key)
+    if (results.size >= limit) results.clear()
+    results.set(key, result)
+    return result
+  }
+}

@@ -108,7 +108,7 @@ describe('the forced command of a deployed SSH key', () => {
       for (const name of ['ssh', 'sftp']) write(`client/${name}`, `#!/bin/sh\nexec /usr/bin/${name} ${options} "$@"\n`)
       write(
         'config',
-        `Port ${port}\nListenAddress 127.0.0.1\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('.ssh/authorized_keys')}
+        `Port ${port}\nListenAddress 127.0.0.1\nKexAlgorithms curve25519-sha256\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('.ssh/authorized_keys')}
 StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HOME=${home} PATH=${at('bin')}:/usr/bin:/bin\n`,
       )
       if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})

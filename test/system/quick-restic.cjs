@@ -8,12 +8,15 @@ const path = require('node:path')
 
 const FOLDER = path.join(__dirname, '../../node_modules/.cache/quick-restic')
 
+/** Collecting garbage costs restic a third of its CPU time in a tiny repository. */
+const LAZY_GC = 'GOGC=off GOMEMLIMIT=256MiB'
+
 exports.putOnPath = () => {
   if (process.env.PATH.startsWith(FOLDER)) return
   const restic = execSync('command -v restic', {encoding: 'utf8'}).trim()
   const script = `#!/bin/sh
 [ "$1" = init ] && '${process.execPath}' '${__filename}' 2>/dev/null && exit
-exec '${restic}' "$@"
+${LAZY_GC} exec '${restic}' "$@"
 `
   fs.mkdirSync(FOLDER, {recursive: true})
   fs.writeFileSync(path.join(FOLDER, 'restic'), script, {mode: 0o755})

@@ -30,6 +30,8 @@ describe('backups of other hosts', () => {
     const config = [
       ...[`Port ${port}`, 'ListenAddress 127.0.0.1', `HostKey ${at('host')}`, `AuthorizedKeysFile ${at('user.pub')}`],
       ...['StrictModes no', 'PasswordAuthentication no', 'UsePAM no', `PidFile ${at('pid')}`],
+      // The default key exchange costs several times as much as the rest of a connection.
+      'KexAlgorithms curve25519-sha256',
     ]
     fs.writeFileSync(at('config'), `${config.join('\n')}\n`)
     if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})

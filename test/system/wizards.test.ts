@@ -81,6 +81,13 @@ const WIZARDS: Readonly<
 }
 
 /** To record what has changed: `RECORD=1 npx mocha test/system/wizards.test.ts`, and read the difference. */
+/** Columns, and whether colors are on. The text of a screen depends only on the columns. */
+const TERMINALS = [
+  [120, true],
+  [80, false],
+  [40, true],
+] as const
+
 describe('questions on a terminal', () => {
   let cluster: TestCluster
   let folder: string
@@ -104,14 +111,7 @@ describe('questions on a terminal', () => {
   })
 
   for (const [name, [argv, ...steps]] of Object.entries(WIZARDS))
-    for (const [cols, colors] of [
-      [120, true],
-      [120, false],
-      [80, true],
-      [80, false],
-      [40, true],
-      [40, false],
-    ] as const)
+    for (const [cols, colors] of TERMINALS)
       it(`${name}, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
         const home = {HOME: folder, HOMELAB_CONFIG_DIR: folder, HOMELAB_CACHE_DIR: folder, LANG: 'C.UTF-8', TZ: 'UTC'}
         const env = {
@@ -137,14 +137,7 @@ describe('questions on a terminal', () => {
         expectScreens(`${name.replace(' ', '-')}-${cols}`, [...screens, text])
       })
 
-  for (const [cols, colors] of [
-    [120, true],
-    [120, false],
-    [80, true],
-    [80, false],
-    [40, true],
-    [40, false],
-  ] as const)
+  for (const [cols, colors] of TERMINALS)
     it(`auth login, ${cols} columns, ${colors ? 'with' : 'without'} colours`, async () => {
       const home = fs.mkdtempSync(path.join(folder, 'login-'))
       const places = {HOME: home, HOMELAB_CONFIG_DIR: home, HOMELAB_CACHE_DIR: home, LANG: 'C.UTF-8'}

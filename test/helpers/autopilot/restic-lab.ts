@@ -49,7 +49,8 @@ export class ResticLab {
 
   constructor(program = resticOnPath()) {
     fs.mkdirSync(this.at('bin'))
-    const script = `#!/bin/sh\necho "$*" >>'${this.at('commands')}'\nexec '${program}' "$@"\n`
+    // Collecting garbage costs restic a third of its CPU time in a tiny repository.
+    const script = `#!/bin/sh\necho "$*" >>'${this.at('commands')}'\nGOGC=off GOMEMLIMIT=256MiB exec '${program}' "$@"\n`
     fs.writeFileSync(this.at('bin/restic'), script, {mode: 0o755})
     fs.mkdirSync(this.source)
     this.write('cat.jpg', randomBytes(400_000))

@@ -39,10 +39,12 @@ const PACKAGES = {
   sqlite3: 'sqlite3',
   ssh: 'openssh-client',
   sshd: 'openssh-server',
+  swtpm_setup: 'swtpm swtpm-tools',
   'update-ca-certificates': 'ca-certificates',
   virsh: 'libvirt-clients',
   zsh: 'zsh',
   zstd: 'zstd',
+  '/usr/share/OVMF': 'ovmf',
 }
 
 const run = (line) =>

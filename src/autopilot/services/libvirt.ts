@@ -1,8 +1,11 @@
-import {okAsync} from 'neverthrow'
+import {okAsync, ResultAsync} from 'neverthrow'
 import {posix} from 'node:path'
 import * as z from 'zod/mini'
 import {optional} from '../../domain/described.js'
-import {domainFiles, libvirtGuest} from '../hypervisors/libvirt.js'
+import {domainFiles} from '../hypervisors/libvirt/capture.js'
+import {libvirtGuest} from '../hypervisors/libvirt/hypervisor.js'
+import {UPDATE_OVERLAYS} from '../hypervisors/libvirt/overlays.js'
+import {domainOf, runOfTestGuest} from '../hypervisors/libvirt/virsh.js'
 import {path} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {fromHypervisor, type Fields, type ServiceKind} from './kind.js'
@@ -18,7 +21,7 @@ const {host, post, pre} = fileSettings
 export const libvirt: ServiceKind = {
   type: 'libvirt',
   description:
-    'A libvirt virtual machine. The backup of a libvirt VM contains the domain definition, the disks and the UEFI variables. The built-in health check tests that the VM is running.',
+    'A libvirt virtual machine. The backup of a libvirt VM contains the domain definition, the disks, the UEFI variables and the TPM state. The built-in health check tests that the VM is running.',
   settings: {
     domain: optional(
       z.string().check(z.regex(/^[^\s/-][^\s/]*$/)),
@@ -26,7 +29,7 @@ export const libvirt: ServiceKind = {
     ),
     backup_paths: optional(
       z.array(path),
-      'Additional folders into which an in-place restore may write the disks of a libvirt VM. Set `backup_paths` to restore a deleted libvirt VM whose disks were outside `/var/lib/libvirt`.',
+      'Additional folders into which an in-place restore may write the disks of a libvirt VM. Set `backup_paths` to restore a deleted libvirt VM whose disks were outside `/var/lib/libvirt` and `/mnt/user/domains`. VMs that are restored under a new name or for a test go to the first folder.',
     ),
     host,
     post,
@@ -36,6 +39,7 @@ export const libvirt: ServiceKind = {
   read: ({backup_paths: folders, domain, name}) => ({
     domain: String(domain ?? name),
     paths: [],
+    volatile: [UPDATE_OVERLAYS],
     ...(Array.isArray(folders) && {restorePaths: folders.map((folder) => posix.resolve(String(folder)))}),
   }),
   missing({update}) {
@@ -55,8 +59,12 @@ export const libvirt: ServiceKind = {
     script: `if command -v virsh >/dev/null; then
   virsh --connect qemu:///system --quiet list --all --name | sed '/^ *$/d; s/^/libvirt /' || exit
 fi`,
-    read: (name) => okAsync([{name, nameSetting: 'domain'}]),
+    read: (name) => okAsync(runOfTestGuest(name) === undefined ? [{name, nameSetting: 'domain'}] : []),
   },
+  limitations: (service, {programs}) =>
+    ResultAsync.fromSafePromise(import('../hypervisors/libvirt/limitations.js')).andThen(({domainLimitations}) =>
+      domainLimitations(domainOf(service, programs)),
+    ),
   ...fromHypervisor(libvirtGuest),
   layout: domainFiles,
 }

@@ -3,6 +3,8 @@ import {ok, okAsync} from 'neverthrow'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {takeInventory} from '../../../src/autopilot/hypervisors/libvirt/capture.js'
+import {domainOf} from '../../../src/autopilot/hypervisors/libvirt/virsh.js'
 import type {Plugin} from '../../../src/autopilot/programs/plugin.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {kindOf, SERVICES} from '../../../src/autopilot/services/list.js'
@@ -24,18 +26,27 @@ describe('a component that cannot be backed up', () => {
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
   it('is a disk of a virtual machine of libvirt whose file is missing, or that is no file', async () => {
-    program('virsh', `case "$*" in *domstate*) echo running ;; *domblklist*) cat ${at('disks')} ;; esac`)
-    program('qemu-img', 'for file; do :; done; [ -e "$file" ] && echo "image: $file"')
+    program('virsh', `case "$*" in *domstate*) echo shut off ;; *dumpxml*) cat ${at('domain.xml')} ;; esac`)
+    program(
+      'qemu-img',
+      String.raw`for file; do :; done; [ -e "$file" ] && echo "{\"filename\": \"$file\", \"format\": \"raw\"}"`,
+    )
     const programs = new Programs({...process.env, PATH: `${folder}:${process.env.PATH}`})
-    const machine = service({type: 'libvirt', domain: 'nas'})
-    const paths = async (...disks: readonly string[]) => {
-      fs.writeFileSync(at('disks'), disks.map((disk, index) => `${disk.replace(' ', ` disk vd${index} `)}\n`).join(''))
-      return kindOf(machine).layout!.paths(machine, programs)
+    const inventory = async (...disks: readonly string[]) => {
+      fs.writeFileSync(at('domain.xml'), `<domain><devices>${disks.join('')}</devices></domain>`)
+      const machine = service({type: 'libvirt', domain: 'nas'})
+      return takeInventory(machine, domainOf(machine, programs))
     }
-    fs.writeFileSync(at('a.qcow2'), '')
-    expect((await paths(`file ${at('a.qcow2')}`))._unsafeUnwrap()).to.include(at('a.qcow2'))
-    expect((await paths(`file ${at('a.qcow2')}`, `file ${at('b.qcow2')}`)).isErr()).to.equal(true)
-    expect((await paths(`file ${at('a.qcow2')}`, 'block /dev/sdb'))._unsafeUnwrapErr().message).to.contain('vd1')
+    const file = (name: string): string => `<disk type="file"><source file="${at(name)}"/></disk>`
+    const block = '<disk type="block"><source dev="/dev/sdb"/><target dev="vdb"/></disk>'
+    fs.writeFileSync(at('a.img'), '')
+    fs.symlinkSync('a.img', at('link.img'))
+    expect((await inventory(file('link.img')))._unsafeUnwrap().paths).to.include.members([at('link.img'), at('a.img')])
+    expect((await inventory(file('a.img'), file('b.img'))).isErr()).to.equal(true)
+    expect((await inventory(file('a.img'), block))._unsafeUnwrap().leftOut.map(({name}) => name)).to.deep.equal([
+      'disk vdb',
+    ])
+    expect((await inventory(block))._unsafeUnwrap().leftOut[1]?.problem).to.equal('no disk of the VM is an image file')
   })
 
   it('is a volume that a Compose project does not use any more, although it has data', async () => {

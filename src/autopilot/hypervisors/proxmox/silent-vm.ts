@@ -1,18 +1,9 @@
-import {ok, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../../domain/failure.js'
+import type {Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
-import {until} from '../../../domain/time/until.js'
 import {ConsoleService} from '../../../services/shell/console.js'
 import {Service} from '../../../services/service.js'
-
-/** How long a VM has to run if its console shows no login, in ms. */
-const RUN_MS = 180_000
-const PAUSE_MS = 2000
-const MAX_TEXT = 4096
-
-const LOGIN = /\blogin: *$/im
-/** What a console shows if the system cannot start. */
-const BROKEN = /kernel panic|no bootable device|emergency mode|you are in rescue mode|\(initramfs\)/i
+import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedVm} from '../boot-watch.js'
 
 /** Watches VMs without a guest agent, in which no program can be run. */
 export class SilentVms extends Service {
@@ -21,22 +12,18 @@ export class SilentVms extends Service {
     const end = new AbortController()
     const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
     const session = this.read(vm, screen, AbortSignal.any([signal, end.signal]))
-    const poll = async (): Promise<Result<string, Failure> | undefined> => {
-      const status = await this.guests.status(vm)
-      if (status.isOk() && status.value !== 'running') return fail('check-failed', 'the VM has stopped again')
-      const [problem] = BROKEN.exec(screen.text) ?? []
-      if (problem !== undefined) return fail('check-failed', `its serial console says "${problem}"`)
-      if (LOGIN.test(screen.text)) return ok('login on the serial console')
-      // A console that was connected late shows its prompt again after Enter.
-      await screen.press(Buffer.from('\r')).catch(() => {})
-      return undefined
+    const watched: WatchedVm = {
+      hasStopped: async () => (await this.guests.status(vm).unwrapOr('running')) !== 'running',
+      async readConsole() {
+        const {text} = screen
+        // A console that was connected late shows its prompt again after Enter.
+        await screen.press(Buffer.from('\r')).catch(() => {})
+        return text
+      },
     }
-
-    const late = (why: 'interrupted' | 'timeout'): Result<string, Failure> =>
-      why === 'interrupted' ? fail(why, why) : ok(`runs for ${RUN_MS / 60_000} minutes`)
     try {
-      const {clock} = this
-      return await until(poll, {clock, deadline: clock.now() + RUN_MS, late, pauseMs: PAUSE_MS, signal})
+      const seen = await watchBoot(watched, this.clock, signal)
+      return seen.map((sign) => sign ?? `runs for ${WATCH_MINUTES} minutes`)
     } finally {
       end.abort()
       await session
@@ -63,7 +50,7 @@ export class SilentVms extends Service {
             return nothing
           },
           write(bytes) {
-            screen.text = (screen.text + Buffer.from(bytes).toString('latin1')).slice(-MAX_TEXT)
+            screen.text = (screen.text + Buffer.from(bytes).toString('latin1')).slice(-CONSOLE_LENGTH)
             return undefined
           },
         },

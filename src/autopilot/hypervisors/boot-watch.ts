@@ -1,0 +1,45 @@
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Clock} from '../../domain/time/clock.js'
+import {until} from '../../domain/time/until.js'
+
+/** How long a VM is watched if its console shows no login. */
+export const WATCH_MINUTES = 3
+/** How much of the end of a console's output is needed, in characters. */
+export const CONSOLE_LENGTH = 4096
+const PAUSE_MS = 2000
+
+const LOGIN = /\blogin: *$/im
+/** What firmware, boot loaders and Linux print if the system cannot start. */
+const BROKEN =
+  /no bootable (?:device|option)|UEFI interactive shell|grub rescue>|kernel panic|emergency mode|you are in rescue mode|\(initramfs\)/i
+
+/** A started VM in which no program can be run. */
+export interface WatchedVm {
+  /** True only if the VM is known to have stopped. */
+  hasStopped(): PromiseLike<boolean>
+  /** Returns the latest output of the serial console. */
+  readConsole(): PromiseLike<string>
+}
+
+/**
+ * Waits until the serial console of a VM shows a login prompt, and describes that. Returns undefined if the VM still runs after
+ * `WATCH_MINUTES` without one. Fails with `check-failed` if it stops or its console reports a failed boot, or with `interrupted`.
+ */
+export function watchBoot(
+  vm: WatchedVm,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Result<string | undefined, Failure>> {
+  async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
+    if (await vm.hasStopped()) return fail('check-failed', 'the VM has stopped again')
+    const text = await vm.readConsole()
+    const [problem] = BROKEN.exec(text) ?? []
+    if (problem !== undefined) return fail('check-failed', `its serial console says "${problem}"`)
+    return LOGIN.test(text) ? ok('login on the serial console') : undefined
+  }
+
+  const late = (why: 'interrupted' | 'timeout'): Result<undefined, Failure> =>
+    why === 'interrupted' ? fail(why, why) : ok(undefined)
+  return until(poll, {clock, deadline: clock.now() + WATCH_MINUTES * 60_000, late, pauseMs: PAUSE_MS, signal})
+}

@@ -1,0 +1,136 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {isWithin} from '../../programs/paths.js'
+import {AGENT_CHANNEL} from './definition.js'
+import {attribute, childrenOf, find, findAll} from './xml.js'
+
+/** Where distributions install firmware. Users cannot write there, and it has no secrets. */
+const FIRMWARE_FOLDERS = ['/usr/share', '/usr/lib', '/nix/store', '/run/libvirt/nix-ovmf']
+/** The built-in generator has no path. */
+const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
+
+/** What a new guest may use on its host. None of it comes from the backup. */
+export interface Allowance {
+  /** The folder with the files of the guest. */
+  readonly folder: string
+  /** The firmware files of the original, which may be outside of the usual folders. */
+  readonly firmware: readonly string[]
+  /** True for a test guest, which gets neither network interfaces nor a display. */
+  readonly isIsolated: boolean
+}
+
+/** `contents` allows an element with everything in it. Otherwise, each child needs its own rule. */
+type Rule = 'contents' | ((element: Element, allowance: Allowance) => boolean)
+
+const always: Rule = () => true
+const hasType = (element: Element, ...types: readonly string[]): boolean =>
+  types.includes(attribute(element, 'type') ?? '')
+const ofType =
+  (...types: readonly string[]): Rule =>
+  (element) =>
+    hasType(element, ...types)
+
+function isOwn(path: string | null | undefined, {folder}: Allowance): boolean {
+  return typeof path === 'string' && posix.dirname(path) === folder
+}
+
+function isFirmware(path: string | null | undefined, {firmware}: Allowance): boolean {
+  // Without a path, libvirt chooses the firmware.
+  if (!path || firmware.includes(path)) return true
+  return path === posix.normalize(path) && FIRMWARE_FOLDERS.some((folder) => isWithin(path, folder))
+}
+
+function isConsole(element: Element, allowance: Allowance): boolean {
+  if (hasType(element, 'file')) return isOwn(attribute(find(element, 'source'), 'path'), allowance)
+  return hasType(element, 'pty') && !allowance.isIsolated
+}
+
+function rules(prefix: string, rule: Rule, names: string): [string, Rule][] {
+  return names.split(' ').map((name) => [prefix + name, rule])
+}
+
+/** The elements of a definition that give a guest no access to its host, by their path. */
+const RULES = new Map<string, Rule>([
+  ...rules('', 'contents', 'name uuid genid title description metadata memory currentMemory maxMemory vcpu cpu'),
+  ...rules('', 'contents', 'features clock pm on_poweroff on_reboot on_crash'),
+  ...rules('', always, 'os devices'),
+  ...rules('os/', 'contents', 'type boot bootmenu bios firmware'),
+  [
+    'os/loader',
+    (loader, allowance) =>
+      isFirmware(loader.textContent, allowance) && (!loader.textContent || attribute(loader, 'readonly') === 'yes'),
+  ],
+  [
+    'os/nvram',
+    (nvram, allowance) => isOwn(nvram.textContent, allowance) && isFirmware(attribute(nvram, 'template'), allowance),
+  ],
+
+  // The emulator of a backup is always replaced, so this one is the host's choice.
+  ...rules('devices/', always, 'emulator controller memballoon video tpm'),
+  ...rules('devices/', 'contents', 'panic hub sound iommu'),
+  ['devices/disk', ofType('file')],
+  ...rules('devices/disk/', 'contents', 'target readonly serial wwn vendor product geometry blockio'),
+  ['devices/disk/driver', (driver) => (attribute(driver, 'name') ?? 'qemu') === 'qemu'],
+  ['devices/disk/source', (source, allowance) => isOwn(attribute(source, 'file'), allowance)],
+  ['devices/disk/backingStore', (store) => !store.hasAttribute('type') || hasType(store, 'file')],
+  ['devices/disk/format', ofType('raw', 'qcow2')],
+  ...rules('devices/controller/', 'contents', 'model target master pcihole64'),
+  ['devices/video/model', always],
+  ['devices/input', ofType('keyboard', 'mouse', 'tablet')],
+  ['devices/audio', ofType('none')],
+  ['devices/watchdog', (watchdog) => attribute(watchdog, 'action') !== 'dump'],
+  ['devices/rng', (rng) => findAll(rng, 'backend').every(({textContent}) => RANDOM_SOURCE.test(textContent ?? ''))],
+  ...rules('devices/rng/', always, 'backend rate'),
+  ['devices/tpm/backend', ofType('emulator')],
+  ...rules('devices/tpm/backend/', 'contents', 'encryption active_pcr_banks'),
+  ['devices/tpm/backend/profile', (profile) => !profile.hasAttribute('source')],
+  ['devices/tpm/backend/source', (source, allowance) => isOwn(attribute(source, 'path'), allowance)],
+
+  ...rules('devices/', isConsole, 'serial console'),
+  ...rules('devices/', 'contents', 'serial/target console/target channel/target'),
+  ...rules(
+    'devices/',
+    (source, allowance) => isOwn(attribute(source, 'path'), allowance),
+    'serial/source console/source',
+  ),
+  // Without a source, libvirt keeps the socket to itself.
+  [
+    'devices/channel',
+    (channel) => hasType(channel, 'unix') && attribute(find(channel, 'target'), 'name') === AGENT_CHANNEL,
+  ],
+  [
+    'devices/interface',
+    (nic, {isIsolated}) =>
+      !isIsolated && hasType(nic, 'network', 'bridge', 'direct') && attribute(find(nic, 'link'), 'state') === 'down',
+  ],
+  ...rules('devices/interface/', 'contents', 'mac source model link vlan mtu virtualport'),
+  ['devices/graphics', (graphics, {isIsolated}) => !isIsolated && attribute(graphics, 'listen') === '127.0.0.1'],
+  ['devices/graphics/listen', (listen) => attribute(listen, 'address') === '127.0.0.1'],
+])
+
+/** Children that every device may have. They describe only the guest's side. */
+const DEVICE_DETAIL = /^devices\/[^/]+\/(?:address|alias|boot)$/
+
+/** Returns the outermost elements of a definition that are not known to be harmless. */
+export function forbiddenElements(parent: Element, allowance: Allowance, parentPath = ''): Element[] {
+  return childrenOf(parent).flatMap((element) => {
+    // The images of a backing chain are nested in each other, and all have the same rules.
+    const path = parentPath.replace(/backingStore\/$/, '') + element.nodeName
+    const rule = DEVICE_DETAIL.test(path) ? always : RULES.get(path)
+    if (rule === 'contents') return []
+    // libvirt reads `x:type` as `type`, so a prefix could hide an attribute from the rule.
+    const hasPrefix = [...element.attributes].some(({name}) => name.includes(':'))
+    return hasPrefix || rule?.(element, allowance) !== true
+      ? [element]
+      : forbiddenElements(element, allowance, `${path}/`)
+  })
+}
+
+/** Names an element for a message: `hostdev (pci)`, `disk/source`. */
+export function describeElement(element: Element): string {
+  const names: string[] = []
+  for (let node = element; !['devices', 'domain'].includes(node.nodeName); node = node.parentNode as Element)
+    names.unshift(node.nodeName)
+  const type = attribute(element, 'type')
+  return `${names.join('/') || element.nodeName}${type === undefined ? '' : ` (${type})`}`
+}

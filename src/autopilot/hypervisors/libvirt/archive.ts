@@ -1,0 +1,138 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {err, ok, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Chunks} from '../../programs/streams.js'
+import {ARCHIVE_END, extentsOf, readEntries, type Take, type TarEntry} from '../../programs/tar-entries.js'
+import {toText} from '../../programs/tar-format.js'
+import {absoluteName} from '../../programs/tar.js'
+import {encodeEntry} from '../../sources/in-place/contents.js'
+import {CONFIG_FOLDER, type Disk, type Image} from './definition.js'
+import {MAX_HEADER_BYTES, readQcow2Header, type Qcow2Header} from './qcow2.js'
+import {parseDomain} from './xml.js'
+
+const MAX_ENTRIES = 1000
+const MAX_LINKS = 16
+
+/** A regular file in a backup. */
+export interface ArchivedFile {
+  /** Its position in the archive. Unlike its path, this is safe to use in a file name. */
+  readonly number: number
+  readonly qcow2: Qcow2Header | undefined
+}
+
+/** An image in a backup whose header refers to no file, except for the next image of its chain. */
+export interface ArchivedImage extends ArchivedFile {
+  readonly format: 'qcow2' | 'raw'
+}
+
+/** What one pass over the tar archive of a domain has found. Nothing in it can be trusted. */
+export class DomainArchive {
+  readonly files = new Map<string, ArchivedFile>()
+  /** The paths of all entries. */
+  readonly paths = new Set<string>()
+  readonly #links = new Map<string, string>()
+  #definition: string | undefined
+
+  /**
+   * Passes an archive on, and records its contents. Throws if it is malformed.
+   * @param convert returns the entry to write instead, or undefined to skip it
+   */
+  async *through(bytes: Chunks, convert: (entry: TarEntry, number: number) => TarEntry | undefined): Chunks {
+    let number = 0
+    for await (const {entry, take} of readEntries(bytes)) {
+      if (++number > MAX_ENTRIES) throw new Error(`the backup of the VM has more than ${MAX_ENTRIES} files`)
+      const start = Buffer.alloc(Math.min(entry.size, MAX_HEADER_BYTES))
+      const converted = convert(entry, number)
+      if (converted !== undefined) yield* encodeEntry(converted, copyingStart(entry, take, start))
+      this.#record(entry, number, start)
+    }
+
+    yield ARCHIVE_END
+  }
+
+  #record({link = '', path: stored, type}: TarEntry, number: number, start: Buffer): void {
+    const path = toText(stored)
+    if (this.paths.has(path)) return
+    this.paths.add(path)
+    if (type === 'link') this.#links.set(path, absoluteName(toText(link)))
+    if (type === 'symlink') this.#links.set(path, posix.resolve(posix.dirname(path), toText(link)))
+    if (type !== 'file') return
+    this.files.set(path, {number, qcow2: readQcow2Header(start)})
+    if (posix.dirname(path) === CONFIG_FOLDER && path.endsWith('.homelab')) this.#definition ??= start.toString()
+  }
+
+  /** Returns the definition of the domain. Fails with `refused` if it is missing or malformed. */
+  definition(): Async<Element> {
+    const text = this.#definition
+    const found = text === undefined ? err(unusable('it has no definition of a VM')) : ok(text)
+    return found.asyncAndThen(parseDomain)
+  }
+
+  /** Follows the links at a path, within the archive only. */
+  resolve(path: string): string {
+    let resolved = path
+    for (let count = 0; count < MAX_LINKS; count++) resolved = this.#links.get(resolved) ?? resolved
+    return resolved
+  }
+
+  /** Returns the images of a disk, top first. Fails with `refused` or `not-supported` unless all of their data is in the archive. */
+  chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
+    const chain: ArchivedImage[] = []
+    const pending = [...images]
+    // The loop also visits the backing images that it adds.
+    for (const image of pending) {
+      const found = this.#image(image)
+      if (found.isErr()) return err(found.error)
+      if (chain.some(({number}) => number === found.value.number))
+        return err(unusable(`${image.path} is its own backing image`))
+      chain.push(found.value)
+      const {backingFile, backingFormat} = (found.value.format === 'qcow2' && found.value.qcow2) || {}
+      if (backingFile === undefined || !isOpenEnded || image !== pending.at(-1)) continue
+      const path = posix.resolve(posix.dirname(image.path), backingFile)
+      const probed = this.files.get(this.resolve(path))?.qcow2 === undefined ? 'raw' : 'qcow2'
+      pending.push({path, format: backingFormat ?? probed})
+    }
+
+    return ok(chain)
+  }
+
+  #image({format, path}: Image): Result<ArchivedImage, Failure> {
+    const file = this.files.get(this.resolve(path))
+    if (file === undefined) return err(unusable(`it refers to ${path}, but does not contain that file`))
+    if (format === 'raw') return ok({...file, format})
+    // Formats such as vmdk and qed have their own ways to refer to other files.
+    if (format !== 'qcow2') return err(unsupported(`${path} has the format ${format}`))
+    if (file.qcow2 === undefined) return err(unusable(`${path} is not a qcow2 image`))
+    if (file.qcow2.hasDataFile) return err(unsupported(`${path} has an external data file`))
+    return file.qcow2.isEncrypted ? err(unsupported(`${path} is encrypted`)) : ok({...file, format})
+  }
+}
+
+/** Returns the failure for a backup that the autopilot cannot have made in this way. */
+export function unusable(reason: string): Failure {
+  return failure('refused', `cannot restore the backup: ${reason}`, {
+    hint: 'The backup may have been tampered with. To inspect it: --to DIR',
+  })
+}
+
+export function unsupported(reason: string): Failure {
+  return failure('not-supported', `cannot restore the backup as a new VM: ${reason}`, {
+    hint: 'Use --in-place or --to DIR',
+  })
+}
+
+/** Returns a reader of all data of an entry that also fills `start` with the first bytes of the file. Holes stay zero. */
+function copyingStart(entry: TarEntry, take: Take, start: Buffer): Take {
+  return async function* () {
+    for (const [offset, length] of extentsOf(entry)) {
+      let position = offset
+      for await (const part of take(length)) {
+        if (position < start.length) start.set(part.subarray(0, start.length - position), position)
+        position += part.length
+        yield part
+      }
+    }
+  }
+}

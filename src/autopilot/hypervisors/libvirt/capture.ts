@@ -1,0 +1,118 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {CaptureContext, Capturer} from '../../catalog/source.js'
+import type {Component} from '../../settings/component.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {fileCapturer} from '../../sources/capture.js'
+import type {ServiceFiles} from '../../sources/kind.js'
+import {checkPaths} from '../../sources/paths.js'
+import {definitionFile, disksOf, leftOutOf, tpmCandidates, type LeftOut} from './definition.js'
+import {chainOf, firmwareStateOf} from './inventory.js'
+import {addOverlays, isBackupOverlay, isOverlay, mergeOverlays} from './overlays.js'
+import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
+import {attribute, textAt} from './xml.js'
+
+/** $1: the domain, $2: the file. */
+export const SAVE_DEFINITION =
+  'virsh dumpxml --domain "$1" --inactive --security-info >"$2.new" && mv -- "$2.new" "$2" || { rm -f -- "$2.new"; exit 1; }'
+
+interface Inventory {
+  readonly uuid: string
+  /** The definition comes first. The UEFI variables and the TPM state follow, because they are not frozen. */
+  readonly paths: readonly string[]
+  readonly leftOut: readonly LeftOut[]
+}
+
+/** Lists the files of a domain. Fails with `task-failed` or `not-found` if one of its images is missing. */
+export function takeInventory(service: ServiceSettings, domain: Domain): Async<Inventory> {
+  const {host} = domain
+  return safeTry(async function* () {
+    const current = yield* domain.current()
+    const isActive = attribute(current, 'id') !== undefined
+    // Devices may have been plugged in for this session only, or added for the next one.
+    const definitions = isActive ? [current, yield* domain.persistent()] : [current]
+    const disks = definitions.flatMap((definition) => disksOf(definition))
+    const images: string[] = []
+    for (const disk of disks) {
+      if (images.includes(disk.images[0]?.path ?? '')) continue
+      const chain = yield* chainOf(host, disk)
+      images.push(...chain.flatMap(({dataFile, path}) => (dataFile === undefined ? [path] : [path, dataFile])))
+    }
+
+    const {nvram, tpm} = yield* firmwareStateOf(host, current)
+    const files = [nvram, tpm, ...images.filter((path) => !isBackupOverlay(path))].flatMap((path) => path ?? [])
+    const leftOut = new Map(definitions.flatMap((entry) => leftOutOf(entry)).map((entry) => [entry.name, entry]))
+    const candidates = tpmCandidates(current)
+    if (isActive && tpm === undefined && candidates.length > 0)
+      leftOut.set('TPM', unprotected('TPM', `its state is not in ${candidates.join(' or ')}`))
+    if (disks.length > 0 && images.length === 0)
+      leftOut.set('disks', unprotected('disks', 'no disk of the VM is an image file'))
+    return ok({
+      uuid: textAt(current, 'uuid'),
+      paths: [definitionFile(domain.name), ...(yield* checkPaths(service, files, host.programs))],
+      leftOut: [...leftOut.values()],
+    })
+  })
+}
+
+function unprotected(name: string, reason: string): LeftOut {
+  return {name, leftOut: reason, problem: reason}
+}
+
+function thaw(domain: Domain): Async<void> {
+  return domain.host.shell('rm -f -- "$1"', [definitionFile(domain.name)]).andThen(() => mergeOverlays(domain))
+}
+
+function freeze(domain: Domain): Async<void> {
+  return safeTry(async function* () {
+    yield* thaw(domain)
+    yield* domain.host.shell(SAVE_DEFINITION, [domain.name, definitionFile(domain.name)])
+    if ((yield* domain.state()) !== SHUT_OFF) yield* addOverlays(domain)
+    return ok()
+  })
+}
+
+/** A domain is backed up as files: its definition, its UEFI variables, its TPM state and its disks. */
+export const domainFiles: ServiceFiles = {
+  paths: async (service, programs) => takeInventory(service, domainOf(service, programs)).map(({paths}) => paths),
+  hasDiskImages: true,
+  freeze: async (service, programs) => freeze(domainOf(service, programs)),
+  thaw: async (service, programs) => thaw(domainOf(service, programs)),
+}
+
+/** Returns the capturer of a domain. It names everything that the files do not cover as a left-out component. */
+export function domainCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
+  const domain = domainOf(service, autopilot.programs)
+  return {
+    ...fileCapturer(service, domainFiles, autopilot),
+    capture(context, use) {
+      let inventory: Inventory
+      const paths: ServiceFiles['paths'] = async () =>
+        takeInventory(service, domain).map((taken) => {
+          inventory = taken
+          return taken.paths
+        })
+      return fileCapturer(service, {...domainFiles, paths}, autopilot)
+        .capture(context, use)
+        .map((captured) => ({...captured, components: componentsOf(captured.components, inventory, context)}))
+    },
+  }
+}
+
+function componentsOf(files: readonly Component[], inventory: Inventory, {earlier}: CaptureContext): Component[] {
+  const [definition] = inventory.paths
+  const saved = files.flatMap((component): Component[] => {
+    if (component.name === definition) return [{...component, identity: inventory.uuid}]
+    if (!isOverlay(component.name)) return [component]
+    // The overlay of an update is merged after a few days, and no data is lost then.
+    return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
+  })
+  // Older versions recorded neither the UUID nor the devices of the host. A device that they did not list is not a new gap.
+  const recorded = earlier[0]?.components?.find(({name}) => name === definition)
+  const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
+  const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>
+    belongsToHost && followsOlderVersion ? {...component, isIntended: true} : component,
+  )
+  return [...saved, ...leftOut]
+}

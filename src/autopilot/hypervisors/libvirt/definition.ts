@@ -1,0 +1,176 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import type {Component} from '../../settings/component.js'
+import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
+
+// Reads and edits the XML of a domain (https://libvirt.org/formatdomain.html).
+
+export const CONFIG_FOLDER = '/etc/libvirt/qemu'
+/** Where swtpm's state is stored, in a subfolder per UUID. The first one exists only on Unraid, whose /var/lib is in memory. */
+export const TPM_FOLDERS = [`${CONFIG_FOLDER}/swtpm/tpm-states`, '/var/lib/libvirt/swtpm'] as const
+/** Unraid's share for VMs, with one folder per VM. */
+export const UNRAID_DOMAINS = '/mnt/user/domains'
+export const AGENT_CHANNEL = 'org.qemu.guest_agent.0'
+
+export interface Image {
+  readonly path: string
+  /** As QEMU names it: `raw`, `qcow2` and so on. */
+  readonly format: string
+}
+
+export interface Disk {
+  readonly element: Element
+  /** `vda` */
+  readonly target: string
+  /** The image that is written to, followed by its backing images. Empty if the disk is not a file. */
+  readonly images: readonly Image[]
+  /** True if the header of the last image may name further backing images. */
+  readonly isOpenEnded: boolean
+  readonly isReadOnly: boolean
+}
+
+/** A component that is not in the backup. */
+export interface LeftOut extends Component {
+  readonly leftOut: string
+  /** Set for hardware and folders of the host, which are not data of the VM. */
+  readonly belongsToHost?: true
+}
+
+/** Returns the path under which a backup stores the definition. libvirt ignores the file, because it is not named `.xml`. */
+export function definitionFile(domain: string): string {
+  return `${CONFIG_FOLDER}/${domain}.homelab`
+}
+
+/** Returns all disks except CD-ROM and floppy drives. */
+export function disksOf(domain: Element): Disk[] {
+  return findAll(domain, 'devices/disk')
+    .filter((element) => !isRemovable(element))
+    .map((element) => readDisk(element))
+}
+
+export function isRemovable(disk: Element): boolean {
+  return ['cdrom', 'floppy'].includes(attribute(disk, 'device') ?? 'disk')
+}
+
+function readDisk(element: Element): Disk {
+  const images: Image[] = []
+  let layer: Element | undefined = element
+  let format = attribute(find(element, 'driver'), 'type')
+  while (layer !== undefined && (attribute(layer, 'type') ?? 'file') === 'file') {
+    const path = attribute(find(layer, 'source'), 'file')
+    if (path === undefined) break
+    images.push({path: posix.resolve('/', path), format: format ?? 'raw'})
+    layer = find(layer, 'backingStore')
+    format = attribute(find(layer, 'format'), 'type')
+  }
+
+  return {
+    element,
+    target: attribute(find(element, 'target'), 'dev') ?? '',
+    // A chain that continues on a block device or a server is of no use without it.
+    images: find(layer, 'source') === undefined ? images : [],
+    isOpenEnded: layer === undefined,
+    isReadOnly: find(element, 'readonly') !== undefined,
+  }
+}
+
+/** Makes a disk use a complete chain of images, so that libvirt ignores the backing files in their headers. */
+export function setImages(disk: Element, images: readonly Image[]): void {
+  const driver = find(disk, 'driver') ?? append(disk, 'driver', {name: 'qemu'})
+  removeAll(disk, 'backingStore')
+  let layer = disk
+  for (const {format, path} of images) {
+    layer.setAttribute('type', 'file')
+    ;(layer === disk ? driver : append(layer, 'format')).setAttribute('type', format)
+    ;(find(layer, 'source') ?? append(layer, 'source')).setAttribute('file', path)
+    layer = append(layer, 'backingStore')
+  }
+}
+
+/** Returns the file with the UEFI variables. */
+export function nvramOf(domain: Element): Image | undefined {
+  const nvram = find(domain, 'os/nvram')
+  const path = attribute(find(nvram, 'source'), 'file') ?? textAt(domain, 'os/nvram').trim()
+  return path === '' ? undefined : {path: posix.resolve('/', path), format: attribute(nvram, 'format') ?? 'raw'}
+}
+
+/** Returns the backend of the TPM that swtpm emulates. */
+export function emulatedTpmOf(domain: Element): Element | undefined {
+  return findAll(domain, 'devices/tpm/backend').find((backend) => attribute(backend, 'type') === 'emulator')
+}
+
+/** Returns the paths at which the state of the emulated TPM may be, the most likely one first. */
+export function tpmCandidates(domain: Element): string[] {
+  const backend = emulatedTpmOf(domain)
+  if (backend === undefined) return []
+  const source = attribute(find(backend, 'source'), 'path')
+  if (source !== undefined) return [posix.resolve('/', source)]
+  return TPM_FOLDERS.map((folder) => posix.join(folder, textAt(domain, 'uuid')))
+}
+
+export function hasAgentChannel(domain: Element): boolean {
+  return findAll(domain, 'devices/channel/target').some((target) => attribute(target, 'name') === AGENT_CHANNEL)
+}
+
+export function isEncrypted({element}: Disk): boolean {
+  return element.getElementsByTagName('encryption').length > 0
+}
+
+/** Returns everything that the domain uses, and that a backup of its files cannot contain. */
+export function leftOutOf(domain: Element): LeftOut[] {
+  const disks = disksOf(domain).flatMap((disk) => leftOutOfDisk(disk))
+  const tpms = findAll(domain, 'devices/tpm/backend').flatMap((backend) => leftOutOfTpm(backend))
+  const shares = findAll(domain, 'devices/filesystem').map((share): LeftOut => ({
+    name: `shared folder ${attribute(find(share, 'target'), 'dir')}`,
+    leftOut: `it is ${attribute(find(share, 'source'), 'dir') ?? 'a folder'} on the host`,
+    remedy: 'back up that folder as a service of type generic',
+    belongsToHost: true,
+  }))
+  const devices = findAll(domain, 'devices/hostdev').map((device): LeftOut => ({
+    name: `host device ${hostDeviceName(device)}`,
+    leftOut: 'it is passed through from the host',
+    belongsToHost: true,
+  }))
+  const bootFiles = ['kernel', 'initrd'].filter((name) => textAt(domain, `os/${name}`) !== '')
+  const boot = bootFiles.map((name): LeftOut => ({
+    name,
+    leftOut: `it is ${textAt(domain, `os/${name}`)} on the host`,
+    belongsToHost: true,
+  }))
+  const memory = findAll(domain, 'devices/memory/source/path').map((path): LeftOut => ({
+    name: `memory device ${path.textContent}`,
+    leftOut: 'it is persistent memory',
+  }))
+  const hasRemoteNvram = find(domain, 'os/nvram/source') !== undefined && nvramOf(domain) === undefined
+  const nvram = hasRemoteNvram ? [{name: 'UEFI variables', leftOut: 'they are not in a file'}] : []
+  return [...disks, ...tpms, ...nvram, ...memory, ...shares, ...devices, ...boot]
+}
+
+function leftOutOfDisk(disk: Disk): LeftOut[] {
+  const {element, images, target} = disk
+  if (images.length > 0) return isEncrypted(disk) ? [missingKey(`disk ${target}`)] : []
+  const type = attribute(element, 'type')
+  const leftOut = type === 'file' ? 'its backing image is not a file' : `it is a ${type} disk, not an image file`
+  return [{name: `disk ${target}`, leftOut, remedy: 'back up its data from inside the VM'}]
+}
+
+function leftOutOfTpm(backend: Element): LeftOut[] {
+  const type = attribute(backend, 'type')
+  if (type === 'emulator') return find(backend, 'encryption') === undefined ? [] : [missingKey('the TPM state')]
+  return [{name: 'TPM', leftOut: `libvirt does not store the state of a TPM of type ${type}`}]
+}
+
+function missingKey(owner: string): LeftOut {
+  return {
+    name: `key of ${owner}`,
+    leftOut: 'it is a libvirt secret',
+    remedy: 'keep the output of virsh secret-get-value in a safe place',
+  }
+}
+
+/** Names a device by its IDs if it has some, because the address of a USB device changes when it is plugged in again. */
+function hostDeviceName(device: Element): string {
+  const ids = ['source/vendor', 'source/product'].flatMap((path) => attribute(find(device, path), 'id') ?? [])
+  const address = [...(find(device, 'source/address')?.attributes ?? [])].map(({value}) => value)
+  return `${attribute(device, 'type')} ${(ids.length > 0 ? ids : address).join(':').replaceAll('0x', '')}`.trim()
+}

@@ -1,0 +1,49 @@
+import {ResultAsync} from 'neverthrow'
+import type {Autopilot} from '../../autopilot.js'
+import type {Hypervisor} from '../../catalog/hypervisor.js'
+import {addressOf} from '../../programs/program.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {hostUpdater} from '../../updates/hosts.js'
+import {domainCapturer} from './capture.js'
+import {domainOf} from './virsh.js'
+
+/** $1: the domain. It has five minutes to shut down. A guest that is still booting misses the request, so that is repeated. */
+const POWER = {
+  start: 'state=$(virsh domstate --domain "$1") || exit; [ "$state" = running ] || virsh start --domain "$1"',
+  stop: `seconds=0
+while state=$(virsh domstate --domain "$1") || exit; [ "$state" != 'shut off' ]; do
+  [ $seconds -lt 300 ] || { echo 'it has not shut down within 5 minutes' >&2; exit 1; }
+  [ $((seconds % 30)) != 0 ] || virsh shutdown --domain "$1" || [ $seconds != 0 ] || exit 1
+  sleep 1
+  seconds=$((seconds + 1))
+done`,
+}
+
+/** Returns the driver for one libvirt domain. Most commands need only a small part of it, so the rest is loaded on demand. */
+export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hypervisor {
+  const domain = domainOf(service, autopilot.programs)
+  const restorer = () =>
+    ResultAsync.fromSafePromise(import('./restorer.js')).map(({domainRestorer}) => domainRestorer(service, autopilot))
+  const sandbox = () =>
+    ResultAsync.fromSafePromise(import('./sandbox.js')).map(({domainSandbox}) => domainSandbox(service, autopilot))
+  return {
+    ...domainCapturer(service, autopilot),
+    capabilities: {toFolder: true, asNewGuest: true, hasFiles: true},
+    planRestore: (request) => restorer().andThen((loaded) => loaded.planRestore(request)),
+    restore: (request, context) => restorer().andThen((loaded) => loaded.restore(request, context)),
+    lastRestore: () => restorer().andThen((loaded) => loaded.lastRestore!()),
+    sandbox: {
+      scope: `libvirt on ${addressOf(service.host)}`,
+      form: 'stream',
+      list: (isSelected) => sandbox().andThen((loaded) => loaded.list(isSelected)),
+      prepare: () => sandbox().andThen((loaded) => loaded.prepare()),
+      restore: (run, data, baseline) => sandbox().andThen((loaded) => loaded.restore(run, data, baseline)),
+    },
+    power: (change) => domain.host.shell(POWER[change], [domain.name]),
+    updater: (update) =>
+      ResultAsync.fromSafePromise(import('./snapshots.js')).map(({domainSnapshots}) => {
+        const snapshots = update.snapshot ? domainSnapshots(domain) : undefined
+        return hostUpdater(service, update, autopilot, autopilot.signal, snapshots)
+      }),
+  }
+}

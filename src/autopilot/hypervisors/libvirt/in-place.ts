@@ -1,0 +1,147 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {err, ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async, Payload, Stream} from '../../catalog/payload.js'
+import type {Restorer, RestoreRequest} from '../../catalog/restorer.js'
+import {shortBackupId} from '../../catalog/selection.js'
+import {isWithin} from '../../programs/paths.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import type {ServiceFiles} from '../../sources/kind.js'
+import {withLinkTargets} from '../../sources/paths.js'
+import {fileRestorer} from '../../sources/restore-files.js'
+import {DomainArchive, unusable} from './archive.js'
+import {domainFiles, SAVE_DEFINITION} from './capture.js'
+import {CONFIG_FOLDER, definitionFile, disksOf, nvramOf, tpmCandidates, UNRAID_DOMAINS} from './definition.js'
+import {chainOf} from './inventory.js'
+import {isOverlay, withoutRun} from './overlays.js'
+import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
+import {textAt} from './xml.js'
+
+const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
+/** $1: the file. An undo has none if the domain did not exist before the restore. */
+const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
+
+/**
+ * Returns the restorer that writes the files of a domain to a folder, or over the originals. The definition is restored like any
+ * other file and then passed to libvirt. The present one is written to the same path before, so that `--undo` brings it back.
+ */
+export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
+  const domain = domainOf(service, autopilot.programs)
+  const file = definitionFile(domain.name)
+
+  function restorerFor(archive: DomainArchive | undefined, isUndo = false): Restorer {
+    const files: ServiceFiles = {
+      ...domainFiles,
+      // A restore asks for the folders after it has read the whole backup once.
+      restorable: async () => restorablePaths(service, domain, archive ?? new DomainArchive()),
+      foreignHint: ({name}) =>
+        `If its disks belong there, add the folder to backup_paths of ${name}. To inspect the backup: --to DIR`,
+      beforeRestore: async () =>
+        safeTry(async function* () {
+          if (!(yield* domain.exists())) return ok()
+          yield* checkOff(service, domain)
+          // An interrupted undo may already have put the earlier definition there.
+          if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
+          return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
+        }),
+      afterRestore: async () => domain.host.shell(DEFINE, [file]).map(() => undefined),
+    }
+    return fileRestorer(service, files, autopilot)
+  }
+
+  return {
+    ...restorerFor(undefined),
+    planRestore: (request) =>
+      safeTry(async function* () {
+        const plan = yield* restorerFor(undefined).planRestore(request)
+        if (!request.inPlace || request.undo !== undefined || (yield* overwritesData(domain, request))) return ok(plan)
+        const text = `would bring back the deleted VM ${domain.name} from ${shortBackupId(request.backup.id)}`
+        return ok({preview: plan.preview, text, warnings: plan.warnings})
+      }),
+    restore(request, context) {
+      if (!request.inPlace || request.undo !== undefined) return restorerFor(undefined, true).restore(request, context)
+      const archive = new DomainArchive()
+      const open: RestoreRequest['open'] = () => request.open().map((payload) => inspected(payload, archive))
+      return safeTry(async function* () {
+        const before = yield* domain.persistentIfExists()
+        const restored = yield* restorerFor(archive).restore({...request, open}, context)
+        const unused = imagesOf(before).filter((path) => isOverlay(path) && !archive.paths.has(path))
+        const warnings = unused.map((path) => `${path} is no longer used; delete it unless you need --undo`)
+        return ok(unused.length === 0 ? restored : {...restored, warnings: [...(restored.warnings ?? []), ...warnings]})
+      })
+    },
+  }
+}
+
+/** A domain that was undefined may have left its disks behind. */
+function overwritesData(domain: Domain, {backup: {components}}: RestoreRequest): Async<boolean> {
+  return safeTry(async function* () {
+    if (components === undefined || (yield* domain.exists())) return ok(true)
+    const paths = components.map(({name}) => name).filter((name) => name.startsWith('/'))
+    return ok((yield* domain.host.firstExisting(paths)) !== undefined)
+  })
+}
+
+function inspected({stream}: Payload, archive: DomainArchive): Payload {
+  if (stream === undefined) return {}
+  const read: Stream['read'] = (sink) => stream.read((bytes) => sink(archive.through(bytes, (entry) => entry)))
+  return {stream: {format: stream.format, read}}
+}
+
+/** Fails with `refused` unless the domain is off and has no saved memory, which would not match other disks. */
+function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
+  const action = `cannot replace the disks of ${name}`
+  return safeTry(async function* () {
+    const state = yield* domain.state()
+    if (state !== SHUT_OFF)
+      return fail('refused', `${action}: it is ${state}`, {hint: `Shut it down first: homelab autopilot stop ${name}`})
+    if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
+    return fail('refused', `${action}: libvirt has saved its memory`, {
+      hint: 'Start it and shut it down, or discard the memory with virsh managedsave-remove',
+    })
+  })
+}
+
+function imagesOf(definition: Element | undefined): string[] {
+  return (definition === undefined ? [] : disksOf(definition)).flatMap(({images}) => images.map(({path}) => path))
+}
+
+/** Returns where the files of a backup may be written. Fails with `refused` if libvirt would reject its definition afterwards. */
+function restorablePaths(service: ServiceSettings, domain: Domain, archive: DomainArchive): Async<string[]> {
+  const {host} = domain
+  const stored = [...archive.paths]
+  return safeTry(async function* () {
+    const present = yield* domain.persistentIfExists()
+    if (stored.length > 0) yield* checkIdentity(domain, present, archive)
+    const own = present === undefined ? [] : await filesOf(domain, present)
+    const overlays = stored.filter((path) => own.includes(withoutRun(path)))
+    // The share is missing while the array is stopped. It may be a symbolic link, which a restore follows only above its folders.
+    const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
+    const hasShare = inShare.length > 0 && (yield* host.firstExisting([UNRAID_DOMAINS])) !== undefined
+    const depth = UNRAID_DOMAINS.split('/').length + 1
+    const shared = hasShare ? inShare.map((path) => path.split('/', depth).join('/')) : []
+    return ok([...own, ...overlays, ...shared, ...(service.restorePaths ?? []), ...DEFAULT_FOLDERS])
+  })
+}
+
+/** Unlike a backup, a restore must also work if images are missing or damaged. */
+async function filesOf({host}: Domain, definition: Element): Promise<readonly string[]> {
+  const paths = [...imagesOf(definition), ...tpmCandidates(definition), nvramOf(definition)?.path]
+  for (const disk of disksOf(definition))
+    for (const {dataFile, path} of await chainOf(host, disk).unwrapOr([])) paths.push(path, dataFile)
+  const files = [...new Set(paths.flatMap((path) => path ?? []))]
+  return withLinkTargets(files, host.host, host.programs)
+}
+
+function checkIdentity({name}: Domain, present: Element | undefined, archive: DomainArchive): Async<void> {
+  return archive.definition().andThen((saved) => {
+    if (textAt(saved, 'name') !== name || !archive.files.has(definitionFile(name)))
+      return err({...unusable(`it is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
+    if (present === undefined || textAt(present, 'uuid') === textAt(saved, 'uuid')) return ok()
+    return fail('refused', `cannot overwrite ${name}: the backup is of an earlier VM with the same name`, {
+      hint: 'Use --as NAME, or delete the present VM first',
+    })
+  })
+}

@@ -1,0 +1,74 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {ok, okAsync, Result, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
+import {failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {nvramOf, tpmCandidates, type Disk, type Image} from './definition.js'
+import type {LibvirtHost} from './virsh.js'
+
+// Finds the files of an existing domain on its host.
+
+const chainSchema = z.array(
+  z.object({
+    filename: z.string(),
+    format: z.string(),
+    'format-specific': z.optional(z.object({data: z.object({'data-file': z.optional(z.string())})})),
+  }),
+)
+
+export interface HostImage extends Image {
+  /** The external data file of a qcow2 image. */
+  readonly dataFile?: string | undefined
+}
+
+/** The files besides the disks in which a domain keeps its state. They are created at its first start. */
+export interface FirmwareState {
+  readonly nvram: string | undefined
+  /** A folder or a file. */
+  readonly tpm: string | undefined
+}
+
+/** Returns all images of a disk, top first. Fails with `task-failed` if one of them is missing. */
+export function chainOf(host: LibvirtHost, {images, isOpenEnded}: Disk): Async<HostImage[]> {
+  return safeTry(async function* () {
+    const chain: HostImage[] = []
+    for (const image of images) {
+      const found = yield* inspect(host, image, isOpenEnded && image === images.at(-1))
+      chain.push(...found)
+    }
+
+    return ok(chain)
+  })
+}
+
+/** The format is never probed, because a guest can write a qcow2 header that names any file of the host to its raw disk. */
+function inspect(host: LibvirtHost, {format, path}: Image, withBacking: boolean): Async<HostImage[]> {
+  const args = ['-f', format, ...(withBacking ? ['--backing-chain'] : []), path]
+  const parse = Result.fromThrowable(
+    (text: string) => chainSchema.parse([JSON.parse(text)].flat()),
+    () => failure('task-failed', `cannot read the output of qemu-img for ${path}`),
+  )
+  return host
+    .shell('qemu-img info --force-share --output=json "$@"', args)
+    .andThen(parse)
+    .map((entries) =>
+      entries.map((entry) => {
+        const dataFile = entry['format-specific']?.data['data-file']
+        return {
+          path: posix.resolve('/', entry.filename),
+          format: entry.format,
+          dataFile: dataFile && posix.resolve(posix.dirname(entry.filename), dataFile),
+        }
+      }),
+    )
+}
+
+export function firmwareStateOf(host: LibvirtHost, domain: Element): Async<FirmwareState> {
+  const existing = (paths: readonly string[]): Async<string | undefined> =>
+    paths.length === 0 ? okAsync(undefined) : host.firstExisting(paths)
+  const nvramPath = nvramOf(domain)?.path
+  return existing(nvramPath === undefined ? [] : [nvramPath]).andThen((nvram) =>
+    existing(tpmCandidates(domain)).map((tpm) => ({nvram, tpm})),
+  )
+}

@@ -1,0 +1,204 @@
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {describeElement, forbiddenElements, type Allowance} from './allow-list.js'
+import {unsupported, unusable, type ArchivedImage, type DomainArchive} from './archive.js'
+import {
+  AGENT_CHANNEL,
+  disksOf,
+  emulatedTpmOf,
+  hasAgentChannel,
+  isEncrypted,
+  isRemovable,
+  leftOutOf,
+  nvramOf,
+  setImages,
+  tpmCandidates,
+  type Image,
+} from './definition.js'
+import {append, attribute, childrenOf, find, findAll, remove, removeAll} from './xml.js'
+
+/** The files in the state folder of swtpm. Its lock file is not needed. */
+const TPM_FILE = /^(?:tpm2\/|tpm1\.2\/)?tpm2?-\d\d\.[a-z]+$/
+export const CONSOLE_LOG = 'console.log'
+
+/** A new guest, as far as it does not depend on the backup. */
+export interface NewGuest extends Allowance {
+  readonly name: string
+  readonly uuid: string
+  /** Where libvirt looks for the TPM state of this UUID. */
+  readonly tpmFolder: string
+  /** The emulator of the original. Default: libvirt chooses one. */
+  readonly emulator: string | undefined
+}
+
+/** How a file of the backup becomes a file of the new guest. All paths are built from constants and numbers. */
+export interface FileMove {
+  /** See `ArchivedFile.number`. */
+  readonly number: number
+  readonly path: string
+  /** Set for a qcow2 image whose header must be rewritten. `to` is absent if it gets no backing image. */
+  readonly rebase?: {readonly to: Image | undefined}
+}
+
+export interface Conversion {
+  /** Backing images come before the images that are based on them. */
+  readonly moves: readonly FileMove[]
+  /** The components of the original that were not in the backup. */
+  readonly lacks: readonly string[]
+  /** The other settings that were removed. */
+  readonly removed: readonly string[]
+}
+
+/**
+ * Turns the definition in a backup into that of a new guest, which shares nothing with the original and cannot reach its host.
+ * Changes `definition`. Fails with `refused` for a hostile backup, and with `not-supported` for disks that cannot be separated.
+ */
+export function convertDefinition(
+  definition: Element,
+  archive: DomainArchive,
+  guest: NewGuest,
+): Result<Conversion, Failure> {
+  return safeTry(function* () {
+    const type = attribute(definition, 'type')
+    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it is a domain of type ${type}`))
+    const lacks = leftOutOf(definition).map(({name}) => name)
+    const moves = [
+      ...(yield* moveDisks(definition, archive, guest)),
+      ...(yield* moveNvram(definition, archive, guest)),
+      ...moveTpm(definition, archive, guest),
+    ]
+    replaceIdentity(definition, guest)
+    replaceConnections(definition, guest)
+    const forbidden = forbiddenElements(definition, guest)
+    const firmware = forbidden.find(({nodeName}) => nodeName === 'loader' || nodeName === 'nvram')
+    if (firmware !== undefined) return err(unsupported(`its ${firmware.nodeName} is not firmware of this host`))
+    const removed = new Set(forbidden.map((element) => describeElement(element)))
+    for (const element of forbidden) remove(element)
+    return ok({moves, lacks, removed: [...removed]})
+  })
+}
+
+function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGuest): Result<FileMove[], Failure> {
+  const moves = new Map<number, FileMove>()
+  const imageOf = ({format, number}: ArchivedImage): Image => ({format, path: `${folder}/disk${number}.${format}`})
+  for (const drive of findAll(definition, 'devices/disk').filter((disk) => isRemovable(disk))) {
+    drive.setAttribute('type', 'file')
+    removeAll(drive, 'source', 'backingStore', 'driver')
+  }
+
+  for (const disk of disksOf(definition)) {
+    if (disk.images.length === 0) {
+      remove(disk.element)
+      continue
+    }
+
+    if (isEncrypted(disk)) return err(unsupported(`disk ${disk.target} is encrypted`))
+    const chain = archive.chainOf(disk)
+    if (chain.isErr()) return err(chain.error)
+    let below: Image | undefined
+    for (const archived of chain.value.toReversed()) {
+      const move = moveOf(archived, imageOf(archived).path, below)
+      // Disks may share a base image, but it cannot have two formats or two backing images.
+      if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
+        return err(unusable(`disk ${disk.target} contradicts another disk`))
+      moves.set(move.number, move)
+      below = imageOf(archived)
+    }
+
+    removeAll(disk.element, 'source')
+    setImages(
+      disk.element,
+      chain.value.map((archived) => imageOf(archived)),
+    )
+    // The I/O threads of the original are not allowed.
+    find(disk.element, 'driver')?.removeAttribute('iothread')
+  }
+
+  return ok([...moves.values()])
+}
+
+function moveOf({format, number, qcow2}: ArchivedImage, path: string, below: Image | undefined): FileMove {
+  const needsRebase = format === 'qcow2' && (below !== undefined || qcow2?.backingFile !== undefined)
+  return needsRebase ? {number, path, rebase: {to: below}} : {number, path}
+}
+
+/** Without saved variables, libvirt creates them from the template. */
+function moveNvram(definition: Element, archive: DomainArchive, {folder}: NewGuest): Result<FileMove[], Failure> {
+  const element = find(definition, 'os/nvram')
+  if (element === undefined) return ok([])
+  const saved = nvramOf(definition)
+  const path = `${folder}/nvram.fd`
+  element.removeAttribute('type')
+  element.textContent = path
+  if (saved === undefined || !archive.paths.has(saved.path)) return ok([])
+  return archive
+    .chainOf({images: [saved], isOpenEnded: false})
+    .map((chain) => chain.map((archived) => moveOf(archived, path, undefined)))
+}
+
+function moveTpm(definition: Element, archive: DomainArchive, {folder, tpmFolder}: NewGuest): FileMove[] {
+  const saved = tpmCandidates(definition).find((path) => archive.paths.has(path))
+  const backend = emulatedTpmOf(definition)
+  for (const tpm of findAll(definition, 'devices/tpm')) if (tpm !== backend?.parentNode) remove(tpm)
+  const source = find(backend, 'source')
+  const target = source === undefined ? tpmFolder : `${folder}/tpm`
+  source?.setAttribute('path', target)
+  if (saved === undefined) return []
+  const root = archive.resolve(saved)
+  return [...archive.files].flatMap(([path, {number}]) => {
+    const name = posix.relative(root, path)
+    const isStateFile = name === '' ? source !== undefined : TPM_FILE.test(name)
+    return isStateFile ? [{number, path: posix.join(target, name)}] : []
+  })
+}
+
+function replaceIdentity(definition: Element, {emulator, isIsolated, name, uuid}: NewGuest): void {
+  const hasGenerationId = find(definition, 'genid') !== undefined
+  removeAll(definition, 'name', 'uuid', 'genid', 'resource', 'devices/emulator', 'devices/interface/mac')
+  append(definition, 'name', {}, name)
+  append(definition, 'uuid', {}, uuid)
+  // A new generation ID tells Windows that it was restored.
+  if (hasGenerationId) append(definition, 'genid')
+  if (emulator !== undefined) append(devicesOf(definition), 'emulator', {}, emulator)
+  for (const loader of findAll(definition, 'os/loader')) if (loader.textContent) loader.setAttribute('readonly', 'yes')
+  // With the defaults, a guest that crashes or powers off stays off, and writes no core dump.
+  removeAll(definition, 'on_poweroff', 'on_crash')
+  if (isIsolated) removeAll(definition, 'title', 'description', 'metadata')
+}
+
+function replaceConnections(definition: Element, {folder, isIsolated}: NewGuest): void {
+  const devices = devicesOf(definition)
+  const hasAgent = hasAgentChannel(definition)
+  const hasDisplay = find(devices, 'graphics') !== undefined
+  removeAll(devices, 'serial', 'console', 'channel', 'graphics', 'audio', 'sound/audio')
+  if (hasAgent) append(append(devices, 'channel', {type: 'unix'}), 'target', {type: 'virtio', name: AGENT_CHANNEL})
+  if (isIsolated) {
+    removeAll(devices, 'interface')
+    append(append(devices, 'serial', {type: 'file'}), 'source', {path: `${folder}/${CONSOLE_LOG}`})
+    showBiosOnConsole(definition)
+    return
+  }
+
+  append(devices, 'serial', {type: 'pty'})
+  if (hasDisplay) append(devices, 'graphics', {type: 'vnc', autoport: 'yes', listen: '127.0.0.1'})
+  for (const nic of findAll(devices, 'interface')) {
+    removeAll(nic, 'link', 'target', 'virtualport/parameters')
+    append(nic, 'link', {state: 'down'})
+  }
+}
+
+/** UEFI firmware writes to the serial port by itself. SeaBIOS has to be asked. */
+function showBiosOnConsole(definition: Element): void {
+  const os = find(definition, 'os')
+  const isPc = ['x86_64', 'i686'].includes(attribute(find(os, 'type'), 'arch') ?? '')
+  if (os === undefined || !isPc || os.hasAttribute('firmware')) return
+  if (childrenOf(os).some(({nodeName}) => nodeName === 'loader')) return
+  removeAll(os, 'bios')
+  append(os, 'bios', {useserial: 'yes'})
+}
+
+function devicesOf(definition: Element): Element {
+  return find(definition, 'devices') ?? append(definition, 'devices')
+}

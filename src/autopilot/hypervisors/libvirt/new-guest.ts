@@ -1,0 +1,198 @@
+import {randomUUID} from 'node:crypto'
+import {posix} from 'node:path'
+import type {Element} from '@xmldom/xmldom'
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {formatSize} from '../../../domain/text/size.js'
+import type {Async} from '../../catalog/payload.js'
+import type {BackupData} from '../../catalog/restorer.js'
+import type {TarEntry} from '../../programs/tar-entries.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {extractFrom, metadataProgram, privateFile} from '../../sources/in-place/contents.js'
+import {tarOf} from '../../sources/unpack.js'
+import {describeElement, forbiddenElements} from './allow-list.js'
+import {DomainArchive} from './archive.js'
+import {disksOf, TPM_FOLDERS, UNRAID_DOMAINS} from './definition.js'
+import {convertDefinition, type Conversion, type FileMove, type NewGuest} from './new-definition.js'
+import type {Domain, LibvirtHost} from './virsh.js'
+import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
+
+// A new guest is first defined without devices and with a mark, and gets its files afterwards. That reserves its name, and lets
+// a later run find everything that a killed restore has left behind. A test guest keeps its mark.
+
+const MARK_NAMESPACE = 'urn:homelab:restore'
+const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`
+const DEFAULT_IMAGES = '/var/lib/libvirt/images'
+/** A full disk would pause all VMs on it, so this much stays free. */
+const RESERVE_BYTES = 2 ** 28
+
+/** $1: the folder. Prints the free blocks of its file system and their size, unless the folder is in use. */
+const PROBE_FOLDER = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || { echo used; exit; }
+stat -f -c '%a %S %b' -- "\${1%/*}/"`
+/** $1: the extracted file, $2: its final path. QEMU and swtpm run as other users, to which libvirt gives the files. */
+const MOVE = '(umask 066 && mkdir -p -- "${2%/*}") && mv -T -- "$1" "$2"'
+
+export interface Mark {
+  readonly folder: string
+  /** The run of a restore test. Absent for the incomplete result of a restore. */
+  readonly run?: string | undefined
+}
+
+/** Returns the mark of a guest that the autopilot may delete. */
+export function markOf(definition: Element): Mark | undefined {
+  const mark = markElements(definition)[0]
+  const folder = attribute(mark, 'folder')
+  // A VM that was renamed belongs to the user.
+  if (folder === undefined || posix.basename(folder) !== textAt(definition, 'name')) return undefined
+  return {folder, run: attribute(mark, 'run')}
+}
+
+function markElements(definition: Element): Element[] {
+  return [...definition.getElementsByTagNameNS(MARK_NAMESPACE, '*')]
+}
+
+function addMark(definition: Element, {folder, run}: Mark): void {
+  const mark = definition.ownerDocument!.createElementNS(MARK_NAMESPACE, 'homelab:restore')
+  mark.setAttribute('folder', folder)
+  if (run !== undefined) mark.setAttribute('run', run)
+  ;(find(definition, 'metadata') ?? append(definition, 'metadata')).appendChild(mark)
+}
+
+/** Chooses the identity and the folders of a new guest from the config file and the host. Changes nothing. */
+export function planGuest(
+  service: ServiceSettings,
+  original: Domain,
+  name: string,
+  isIsolated: boolean,
+): Async<NewGuest> {
+  const {host} = original
+  return safeTry(async function* () {
+    const definition = yield* original.persistentIfExists()
+    const parent =
+      service.restorePaths?.[0] ?? imageFolderOf(definition) ?? (yield* host.firstExisting([UNRAID_DOMAINS]))
+    const [unraidTpm, usualTpm] = TPM_FOLDERS
+    const uuid = randomUUID()
+    const firmware = [textAt(definition, 'os/loader'), attribute(find(definition, 'os/nvram'), 'template')]
+    return ok({
+      name,
+      uuid,
+      isIsolated,
+      folder: posix.join(parent ?? DEFAULT_IMAGES, name),
+      tpmFolder: `${(yield* host.firstExisting([unraidTpm])) ?? usualTpm}/${uuid}`,
+      firmware: firmware.flatMap((path) => path || []),
+      emulator: textAt(definition, 'devices/emulator') || undefined,
+    })
+  })
+}
+
+/** If the original has a folder of its own, as on Unraid, the new guest's folder goes next to that. */
+function imageFolderOf(definition: Element | undefined): string | undefined {
+  const image = definition && disksOf(definition).flatMap(({images}) => images)[0]
+  if (image === undefined) return undefined
+  const folder = posix.dirname(image.path)
+  return posix.basename(folder) === textAt(definition, 'name') ? posix.dirname(folder) : folder
+}
+
+/** Fails with `already-exists` if the name or the folder is taken by anything but an incomplete restore, or with `no-capacity`. */
+export function checkGuest(host: LibvirtHost, {folder, name}: NewGuest, neededBytes: number): Async<void> {
+  const hint = 'Choose another name with --as NAME'
+  return safeTry(async function* () {
+    const existing = yield* host.domain(name).persistentIfExists()
+    if (existing !== undefined)
+      return markOf(existing)?.folder === folder ? ok() : fail('already-exists', `a VM named ${name} exists`, {hint})
+    const probed = (yield* host.shell(PROBE_FOLDER, [folder])).trim()
+    if (probed === 'used') return fail('already-exists', `${folder} exists and is not an empty folder`, {hint})
+    const [blocks = 0, blockBytes = 0, totalBlocks] = probed.split(' ').map(Number)
+    const freeBytes = blocks * blockBytes
+    // Some network file systems report no size at all.
+    if (!totalBlocks || freeBytes >= neededBytes + RESERVE_BYTES) return ok()
+    const amounts = `needs ${formatSize(neededBytes + RESERVE_BYTES)}, but only ${formatSize(freeBytes)} are free`
+    return fail('no-capacity', `${folder} ${amounts}`, {hint: 'Free some space, or set backup_paths to another folder'})
+  })
+}
+
+/**
+ * Restores a backup as a new, stopped guest. Its files are streamed into their final folder in one pass. Leaves nothing behind
+ * if it fails. Fails with `check-failed` if the replica is damaged, and as `checkGuest` and `convertDefinition` do.
+ * @param run set for a test guest
+ */
+export function createGuest(host: LibvirtHost, guest: NewGuest, data: BackupData, run?: string): Async<Conversion> {
+  const {folder, name, uuid} = guest
+  return safeTry(async function* () {
+    yield* checkGuest(host, guest, data.backup.sizeBytes)
+    yield* deleteGuest(host, name)
+    const placeholder = yield* parseDomain(PLACEHOLDER)
+    append(placeholder, 'name', {}, name)
+    append(placeholder, 'uuid', {}, uuid)
+    addMark(placeholder, {folder, run})
+    const created = await host.define(placeholder).andThen(() => fill(host, guest, data, run))
+    if (created.isErr()) await deleteGuest(host.lasting(), name)
+    return created
+  })
+}
+
+function fill(host: LibvirtHost, guest: NewGuest, {backup, open}: BackupData, run?: string): Async<Conversion> {
+  const {folder} = guest
+  const archive = new DomainArchive()
+  return safeTry(async function* () {
+    const stream = yield* tarOf(yield* open(), backup.id)
+    yield* host.shell('mkdir -p -- "$1" && chmod 711 -- "$1"', [folder])
+    yield* extractFrom(stream, (bytes) => archive.through(bytes, numbered), metadataProgram(folder, host), host)
+
+    const definition = yield* archive.definition()
+    const conversion = yield* convertDefinition(definition, archive, guest)
+    for (const move of conversion.moves) yield* applyMove(host, folder, move)
+    yield* host.shell('rm -f -- "$1"/incoming-*', [folder])
+    for (const element of markElements(definition)) remove(element)
+    addMark(definition, {folder, run})
+    yield* host.define(definition)
+    yield* checkAllowed(host, guest)
+    if (run === undefined)
+      yield* host.domain(guest.name).virsh('metadata', '--config', '--remove', '--uri', MARK_NAMESPACE)
+    return ok(conversion)
+  })
+}
+
+/** Keeps only the contents and the holes of regular files, so that no name, link or owner from a backup reaches the host. */
+function numbered({extents, size, type}: TarEntry, number: number): TarEntry | undefined {
+  if (type !== 'file') return undefined
+  const file = {...privateFile(`/incoming-${number}`, size), mtime: String(Math.floor(Date.now() / 1000))}
+  return extents === undefined ? file : {...file, extents}
+}
+
+function applyMove(host: LibvirtHost, folder: string, {number, path, rebase}: FileMove): Async<unknown> {
+  const moved = host.shell(MOVE, [`${folder}/incoming-${number}`, path])
+  if (rebase === undefined) return moved
+  const backing = rebase.to === undefined ? ['-b', ''] : ['-b', rebase.to.path, '-F', rebase.to.format]
+  // With -u, qemu-img only rewrites the header, and does not open the old backing file.
+  return moved.andThen(() => host.shell('qemu-img rebase -u -f qcow2 "$@"', [...backing, path]))
+}
+
+/** Fails with `refused` if the definition that libvirt has stored, with all its defaults, gives the guest access to the host. */
+export function checkAllowed(
+  host: LibvirtHost,
+  guest: Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name'>,
+): Async<void> {
+  return host
+    .domain(guest.name)
+    .persistent()
+    .andThen((definition) => {
+      const found = forbiddenElements(definition, guest).map((element) => describeElement(element))
+      if (found.length === 0) return ok()
+      return fail('refused', `${guest.name} is not isolated from its host: it has ${found.join(', ')}`)
+    })
+}
+
+/** Deletes a guest with all its files, if it exists and has a mark. The definition goes last, so that this can be repeated. */
+export function deleteGuest(host: LibvirtHost, name: string): Async<void> {
+  const domain = host.domain(name)
+  return safeTry(async function* () {
+    const definition = yield* domain.persistentIfExists()
+    const mark = definition && markOf(definition)
+    if (mark === undefined) return ok()
+    yield* domain.destroy()
+    const tpmFolders = TPM_FOLDERS.map((folder) => `${folder}/${textAt(definition, 'uuid')}`)
+    yield* host.shell('rm -rf -- "$@"', [mark.folder, ...tpmFolders])
+    return domain.virsh('undefine', '--nvram', '--managed-save', '--snapshots-metadata').map(() => undefined)
+  })
+}

@@ -1,0 +1,128 @@
+import type {Element} from '@xmldom/xmldom'
+import {ok, safeTry} from 'neverthrow'
+import type {Async} from '../../catalog/payload.js'
+import {CONFIG_FOLDER, disksOf, setImages, type Disk, type Image} from './definition.js'
+import {chainOf} from './inventory.js'
+import {SHUT_OFF, type Domain} from './virsh.js'
+import {textAt} from './xml.js'
+
+// An overlay is a qcow2 file that takes all writes to a disk, so that the images below it stay unchanged. A disk may have
+//
+//     DISK  <-  DISK.homelab-RUN (one per update snapshot)  <-  *.homelab (during a backup)
+//
+// The overlay of an update is needed for as long as the state file of its run exists. All others are merged into the image
+// below them. libvirt records none of them as a snapshot, because it can revert external snapshots only since version 9.9.
+
+const BACKUP_SUFFIX = '.homelab'
+const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
+/** The same names as a pattern. These files leave the backups when they are merged, which is not a loss. */
+export const UPDATE_OVERLAYS = '*.homelab-????????-??????-????'
+
+/** $1: the domain, $2: the disk, $3: the overlay, others: options. A killed attempt may have left its job running. */
+const COMMIT_LIVE = `domain=$1 disk=$2 overlay=$3; shift 3
+virsh blockjob --domain "$domain" "$disk" --abort >/dev/null 2>&1
+virsh blockcommit --domain "$domain" "$disk" --shallow --wait "$@" && rm -f -- "$overlay"`
+/** $1: the overlay, $2 and $3: the image below and its format, $4: the overlay above, if there is one. */
+const COMMIT_OFFLINE = `qemu-img commit -q -d -f qcow2 "$1" || exit
+[ -z "$4" ] || qemu-img rebase -u -f qcow2 -b "$2" -F "$3" "$4"`
+/** With the guest agent, the file systems are in a consistent state. */
+const SNAPSHOT = `set -- snapshot-create-as --disk-only --atomic --no-metadata "$@"
+virsh "$@" --quiesce 2>/dev/null || virsh "$@"`
+
+/** Returns the run of an update's overlay. */
+export function runOfOverlay(path: string): string | undefined {
+  return UPDATE_SUFFIX.exec(path)?.[1]
+}
+
+export function isBackupOverlay(path: string): boolean {
+  return path.endsWith(BACKUP_SUFFIX)
+}
+
+export function isOverlay(path: string): boolean {
+  return isBackupOverlay(path) || runOfOverlay(path) !== undefined
+}
+
+/** Returns the path of the disk that an update's overlay belongs to. Other paths are returned unchanged. */
+export function withoutRun(path: string): string {
+  return path.replace(UPDATE_SUFFIX, '')
+}
+
+/** Returns the archive with the UEFI variables and the TPM state from before an update. */
+export function stateFile(domain: Element, run: string): string {
+  return `${CONFIG_FOLDER}/${textAt(domain, 'uuid')}.homelab-${run}`
+}
+
+/** Returns the runs that have a state file. */
+export function savedRuns({host}: Domain, definition: Element): Async<string[]> {
+  const script = String.raw`for file in "$1"*; do [ ! -e "$file" ] || printf '%s\n' "$file"; done`
+  return host
+    .shell(script, [stateFile(definition, '')])
+    .map((text) => text.split('\n').flatMap((file) => runOfOverlay(file) ?? []))
+}
+
+/** Redirects the writes to all image files at the same moment. Without `run`, the overlays are those of a backup. */
+export function addOverlays(domain: Domain, run?: string): Async<unknown> {
+  return safeTry(async function* () {
+    const overlays: string[] = []
+    const specs = disksOf(yield* domain.current()).flatMap(({images: [top], isReadOnly, target}) => {
+      if (top === undefined || isReadOnly) return ['--diskspec', `${target},snapshot=no`]
+      const overlay = run === undefined ? top.path + BACKUP_SUFFIX : `${withoutRun(top.path)}.homelab-${run}`
+      overlays.push(overlay)
+      return ['--diskspec', `${target},snapshot=external,file=${overlay.replaceAll(',', ',,')}`]
+    })
+    if (overlays.length === 0) return ok('')
+    // A merge that was killed at its very end leaves the unused file behind.
+    yield* domain.host.shell('rm -f -- "$@"', overlays)
+    return domain.host.shell(SNAPSHOT, ['--domain', domain.name, ...specs])
+  })
+}
+
+/**
+ * Returns the images of a disk from the top down to the first one that is not an overlay of the autopilot. Overlays below an
+ * external snapshot of the user are left alone, because that snapshot refers to them.
+ */
+export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
+  const hasOverlay = isOverlay(disk.images[0]?.path ?? '')
+  return chainOf(domain.host, hasOverlay ? disk : {...disk, images: []}).map((chain) => {
+    const count = chain.findIndex(({path}) => !isOverlay(path))
+    return {overlays: chain.slice(0, Math.max(count, 0)), chain}
+  })
+}
+
+/** Merges all overlays that no rollback point needs. The domain keeps its power state. Can be repeated after a kill. */
+export function mergeOverlays(domain: Domain): Async<void> {
+  return safeTry(async function* () {
+    const definition = yield* domain.current()
+    const disks = disksOf(definition).filter(({images: [top]}) => top !== undefined && isOverlay(top.path))
+    if (disks.length === 0) return ok()
+    const needed: readonly unknown[] = yield* savedRuns(domain, definition)
+    for (const disk of disks) {
+      const {chain, overlays} = yield* ownLayers(domain, disk)
+      for (const overlay of overlays.filter(({path}) => !needed.includes(runOfOverlay(path)))) {
+        const index = chain.indexOf(overlay)
+        yield* merge(domain, disk.target, chain, index)
+        chain.splice(index, 1)
+      }
+    }
+
+    return ok()
+  })
+}
+
+function merge(domain: Domain, target: string, chain: readonly Image[], index: number): Async<unknown> {
+  const {host, name} = domain
+  const [above, overlay, below] = [chain[index - 1], chain[index]!, chain[index + 1]!]
+  return safeTry(async function* () {
+    if ((yield* domain.state()) !== SHUT_OFF) {
+      const options = above === undefined ? ['--active', '--pivot'] : ['--top', overlay.path]
+      return host.shell(COMMIT_LIVE, [name, target, overlay.path, ...options])
+    }
+
+    yield* host.shell(COMMIT_OFFLINE, [overlay.path, below.path, below.format, above?.path ?? ''])
+    const definition = yield* domain.persistent()
+    for (const disk of disksOf(definition))
+      if (disk.target === target) setImages(disk.element, chain.toSpliced(index, 1))
+    yield* host.define(definition)
+    return host.shell('rm -f -- "$1"', [overlay.path])
+  })
+}

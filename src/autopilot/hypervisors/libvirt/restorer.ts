@@ -1,0 +1,79 @@
+import {errAsync, ok, okAsync, safeTry} from 'neverthrow'
+import {failure} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RestoreContext, Restored, RestorePlan, Restorer, RestoreRequest} from '../../catalog/restorer.js'
+import {shortBackupId} from '../../catalog/selection.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {domainFileRestorer} from './in-place.js'
+import type {NewGuest} from './new-definition.js'
+import {checkGuest, createGuest, planGuest} from './new-guest.js'
+import {domainOf} from './virsh.js'
+
+/** The name also names a folder. virsh would take a number for the ID of another domain. */
+const VALID_NAME = /^(?!\d+$)\w[\w.+-]{0,99}$/
+
+/** Restores a domain as a new guest, over the original, or to a folder. A deleted domain comes back as it was by default. */
+export function domainRestorer(
+  service: ServiceSettings,
+  autopilot: Autopilot,
+): Pick<Restorer, 'lastRestore' | 'planRestore' | 'restore'> {
+  const original = domainOf(service, autopilot.programs)
+  const files = domainFileRestorer(service, autopilot)
+
+  function isDeleted({as}: RestoreRequest): Async<boolean> {
+    return as === undefined ? original.exists().map((exists) => !exists) : okAsync(false)
+  }
+
+  function guestFor({as = `${service.name}-restored`}: RestoreRequest): Async<NewGuest> {
+    if (VALID_NAME.test(as)) return planGuest(service, original, as, false)
+    const hint = 'Use up to 100 letters, digits and the characters _ . + -, starting with a letter'
+    return errAsync(failure('usage', `--as: ${shellWord(as)} is not a valid name for a VM`, {hint}))
+  }
+
+  function previewOf({backup}: RestoreRequest, {folder, name}: NewGuest): object {
+    return {service: service.name, backup: backup.id, time: new Date(backup.time).toISOString(), name, folder}
+  }
+
+  function planRestore(request: RestoreRequest): Async<RestorePlan> {
+    if (request.inPlace || request.target !== undefined) return files.planRestore(request)
+    return safeTry(async function* () {
+      if (yield* isDeleted(request)) return files.planRestore({...request, inPlace: true})
+      const guest = yield* guestFor(request)
+      yield* checkGuest(original.host, guest, request.backup.sizeBytes)
+      const text = `would restore ${shortBackupId(request.backup.id)} as the new VM ${guest.name} in ${guest.folder}`
+      return ok({preview: previewOf(request, guest), text, warnings: []})
+    })
+  }
+
+  function restore(request: RestoreRequest, context: RestoreContext): Async<Restored> {
+    if (request.inPlace || request.target !== undefined) return files.restore(request, context)
+    const {before, restored} = context.progress
+    return safeTry(async function* () {
+      if (restored !== undefined) return ok(restored)
+      if (before !== undefined || (yield* isDeleted(request))) {
+        // If this attempt is killed after it has defined the domain, the next one must not create a second guest.
+        context.onProgress({before: {wasRunning: false, tasks: []}})
+        return files.restore({...request, inPlace: true}, context)
+      }
+
+      const guest = yield* guestFor(request)
+      const {lacks, removed} = yield* createGuest(original.host, guest, request)
+      const warnings = [
+        ...lacks.map((name) => `${guest.name} lacks ${name}, which is not in the backup`),
+        ...(removed.length === 0 ? [] : [`${guest.name} does not have these settings: ${removed.join(', ')}`]),
+      ]
+      const done = `${service.name}: restored ${shortBackupId(request.backup.id)} as ${guest.name} in ${guest.folder}`
+      const result = {
+        ...previewOf(request, guest),
+        ...(warnings.length > 0 && {warnings}),
+        summary: `${done}\n${guest.name} is shut off, and its network is disconnected`,
+      }
+      context.onProgress({restored: result})
+      return ok(result)
+    })
+  }
+
+  return {...files, planRestore, restore}
+}

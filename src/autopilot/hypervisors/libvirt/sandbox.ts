@@ -1,0 +1,121 @@
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {FAILED_UNITS_IF_SYSTEMD} from '../../../domain/shell/node-commands.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import {formatSize} from '../../../domain/text/size.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Baseline, Sandbox, TestGuest} from '../../catalog/restorer.js'
+import {notTestable} from '../../catalog/test-outcome.js'
+import {isShellRefused} from '../../programs/guest-programs.js'
+import {testGuestName} from '../../settings/known-guest.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {isReplicaAtFault} from '../../sources/unpack.js'
+import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot} from '../boot-watch.js'
+import {GuestAgent} from './agent.js'
+import {hasAgentChannel} from './definition.js'
+import {CONSOLE_LOG, type NewGuest} from './new-definition.js'
+import {checkAllowed, createGuest, deleteGuest, markOf, planGuest} from './new-guest.js'
+import {domainOf, runOfTestGuest, type Domain} from './virsh.js'
+import {textAt} from './xml.js'
+
+/** Reasons for a failed start that are about the host, not about the backup. */
+const HOST_FAULT = /cannot allocate memory|out of memory|permission denied|\bkvm\b.*(?:not|fail)|secret not found/i
+
+type Identity = Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name' | 'uuid'>
+
+/** Boots the backups of a domain on its own host. */
+export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): Omit<Sandbox, 'form' | 'scope'> {
+  const original = domainOf(service, autopilot.programs)
+  const {host} = original
+  const agentOf = (uuid: string): GuestAgent => new GuestAgent(host, uuid, autopilot.timing, autopilot.signal)
+
+  function testGuest(guest: Identity): TestGuest {
+    const domain = host.domain(guest.name)
+    return {
+      name: guest.name,
+      label: guest.name,
+      isolate: () => checkAllowed(host, guest),
+      start: () => start(domain),
+      watch: (signal) => watch(domain, guest.folder, autopilot, signal),
+      execute: (script) => agentOf(guest.uuid).execute(script),
+      delete: () => deleteGuest(host, guest.name),
+    }
+  }
+
+  function list(isSelected: (run: string) => boolean): Async<TestGuest[]> {
+    return safeTry(async function* () {
+      const guests: TestGuest[] = []
+      for (const name of yield* host.domainNames()) {
+        const run = runOfTestGuest(name)
+        if (run === undefined || !isSelected(run)) continue
+        const definition = yield* host.domain(name).persistent()
+        const mark = markOf(definition)
+        if (mark?.run !== run) continue
+        guests.push(
+          testGuest({name, uuid: textAt(definition, 'uuid'), folder: mark.folder, firmware: [], isIsolated: true}),
+        )
+      }
+
+      return ok(guests)
+    })
+  }
+
+  function prepare(): Async<Baseline> {
+    const unknown: Baseline = {failedUnits: [], shell: 'unknown'}
+    return safeTry<Baseline, Failure>(async function* () {
+      const definition = yield* original.persistentIfExists()
+      if (definition === undefined) return ok(unknown)
+      if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'it has no guest agent'})
+      if ((yield* original.state()) !== 'running') return ok(unknown)
+      const agent = agentOf(textAt(definition, 'uuid'))
+      if ((await agent.ping()).isErr()) return ok({failedUnits: [], silent: 'its guest agent does not answer'})
+      const failed = await agent.execute(FAILED_UNITS_IF_SYSTEMD)
+      if (failed.isOk()) return ok({failedUnits: trimmedLines(failed.value)})
+      return ok({failedUnits: [], shell: isShellRefused(failed.error) ? 'refused' : 'unknown'})
+    })
+  }
+
+  return {
+    // A host that is down must not prevent the tests of other services. Its own tests report the outage.
+    list: (isSelected) =>
+      list(isSelected).orElse((failed) => (failed.kind === 'unreachable' ? okAsync([]) : err(failed))),
+    prepare,
+    restore: (run, data) =>
+      planGuest(service, original, `${testGuestName(service.name)}-${run}`, true)
+        .andThen((guest) => createGuest(host, guest, data, run).map(({lacks}) => ({...testGuest(guest), lacks})))
+        .mapErr((failed) => (failed.kind === 'refused' || isReplicaAtFault(failed) ? failed : notTestable(failed))),
+  }
+}
+
+/** Fails with `no-capacity` instead of making the kernel kill another VM for lack of memory. */
+function start(domain: Domain): Async<void> {
+  return safeTry(async function* () {
+    // libvirt and the kernel both report KiB.
+    const neededBytes = Number(textAt(yield* domain.persistent(), 'memory')) * 1024
+    const freeBytes = Number(/^MemAvailable:\s+(\d+)/m.exec(yield* domain.host.shell('cat /proc/meminfo'))?.[1]) * 1024
+    if (neededBytes > freeBytes)
+      return fail(
+        'no-capacity',
+        `the VM needs ${formatSize(neededBytes)} of memory, but only ${formatSize(freeBytes)} are free`,
+      )
+    yield* domain.virsh('start').mapErr((failed) => (HOST_FAULT.test(failed.message) ? notTestable(failed) : failed))
+    return ok()
+  })
+}
+
+/** A VM also keeps running if it hangs in its boot loader, so a test without a sign of life neither passes nor fails. */
+function watch(domain: Domain, folder: string, {timing}: Autopilot, signal: AbortSignal): Async<string> {
+  const args = [String(CONSOLE_LENGTH), `${folder}/${CONSOLE_LOG}`]
+  const vm = {
+    hasStopped: async () => (await domain.state().unwrapOr('running')) !== 'running',
+    readConsole: () => domain.host.shell('tail -c "$1" -- "$2"', args).unwrapOr(''),
+  }
+  return safeTry(async function* () {
+    const seen = yield* await watchBoot(vm, timing, signal)
+    if (seen !== undefined) return ok(seen)
+    const message = `the VM was restored and ran for ${WATCH_MINUTES} minutes, but showed no sign that it has booted`
+    const hint = 'Install the QEMU guest agent in the VM, or enable a login on its first serial port'
+    return err(notTestable(failure('check-failed', message, {hint})))
+  })
+}

@@ -1,0 +1,106 @@
+import type {Element} from '@xmldom/xmldom'
+import {ok, ResultAsync} from 'neverthrow'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Programs, RemoteHost} from '../../programs/program.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {parseDomain} from './xml.js'
+
+/** virsh translates states and errors unless the locale is C. The files that the scripts create contain a guest's secrets. */
+const PRELUDE = `export LC_ALL=C; umask 077
+virsh() { command virsh --connect qemu:///system --quiet "$@"; }
+`
+/** A guest agent decides how much it prints. */
+const MAX_OUTPUT_BYTES = 2 ** 24
+
+export const SHUT_OFF = 'shut off'
+
+/** A host with libvirt: this machine, or another one over SSH. Programs fail with `task-failed` or `unreachable`. */
+export class LibvirtHost {
+  constructor(
+    readonly host: RemoteHost | undefined,
+    readonly programs: Programs,
+  ) {}
+
+  /** Returns the same host with programs that continue after an interruption. */
+  lasting(): LibvirtHost {
+    return new LibvirtHost(this.host, this.programs.lasting())
+  }
+
+  /** Runs a constant shell script, in which `virsh` is connected. All variable data belongs in `args` or `input`. */
+  shell(script: string, args: readonly string[] = [], input = ''): Async<string> {
+    const program = {command: 'sh', args: ['-c', PRELUDE + script, 'sh', ...args], host: this.host}
+    const done = new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES}))
+    return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'libvirt ')}))
+  }
+
+  /** Returns the first of these paths that exists. */
+  firstExisting(paths: readonly string[]): Async<string | undefined> {
+    const script = 'for path; do [ ! -e "$path" ] || { printf %s "$path"; break; }; done'
+    return this.shell(script, paths).map((path) => path || undefined)
+  }
+
+  domainNames(): Async<string[]> {
+    return this.shell('virsh list --all --name').map((text) => trimmedLines(text))
+  }
+
+  /** Creates or replaces a domain. The definition may contain passwords, so it is passed on stdin. */
+  define(definition: Element): Async<unknown> {
+    return this.shell('cat | virsh define /dev/stdin', [], definition.toString())
+  }
+
+  domain(name: string): Domain {
+    return new Domain(this, name)
+  }
+}
+
+/** A virtual machine, which libvirt calls a domain. It may not exist. */
+export class Domain {
+  constructor(
+    readonly host: LibvirtHost,
+    readonly name: string,
+  ) {}
+
+  virsh(command: string, ...args: readonly string[]): Async<string> {
+    return this.host.shell('virsh "$@"', [command, '--domain', this.name, ...args])
+  }
+
+  exists(): Async<boolean> {
+    return this.host.domainNames().map((names) => names.includes(this.name))
+  }
+
+  /** Returns `running`, `paused`, `shut off` and so on. */
+  state(): Async<string> {
+    return this.virsh('domstate').map((text) => text.trim())
+  }
+
+  /** Returns the devices and images that the domain uses now. */
+  current(): Async<Element> {
+    return this.virsh('dumpxml').andThen(parseDomain)
+  }
+
+  /** Returns the definition for the next start, with its passwords. */
+  persistent(): Async<Element> {
+    return this.virsh('dumpxml', '--inactive', '--security-info').andThen(parseDomain)
+  }
+
+  /** Like `persistent`, but returns undefined for a deleted domain. */
+  persistentIfExists(): Async<Element | undefined> {
+    return this.exists().andThen((exists) => (exists ? this.persistent() : ok(undefined)))
+  }
+
+  /** Turns the domain off without a shutdown. */
+  destroy(): Async<unknown> {
+    return this.state().andThen((state) => (state === SHUT_OFF ? ok('') : this.virsh('destroy')))
+  }
+}
+
+/** Returns the domain of a service of type `libvirt`. */
+export function domainOf({domain = '', host}: ServiceSettings, programs: Programs): Domain {
+  return new LibvirtHost(host, programs).domain(domain)
+}
+
+/** Returns the run that the name of a test guest contains, or undefined for the name of another domain. */
+export function runOfTestGuest(name: string): string | undefined {
+  return /^test-.*-(\d{8}-\d{6}-[0-9a-z]{4})$/.exec(name)?.[1]
+}

@@ -25,7 +25,9 @@ describe('documents', () => {
   })
 
   it('show the plugins as they are', () => {
-    const page = readFileSync(path.join(ROOT, 'docs/guides/plugins.md'), 'utf8')
+    const page = ['plugins.md', 'qemu-plugin.md']
+      .map((name) => readFileSync(path.join(ROOT, 'docs/guides', name), 'utf8'))
+      .join('')
     const plugins = filesIn('docs/plugins').filter(
       (file) => !page.includes(`\n${readFileSync(path.join(ROOT, file), 'utf8')}\`\`\``),
     )

@@ -7,7 +7,6 @@ import {compose} from '../services/compose.js'
 import type {ServiceKind} from '../services/kind.js'
 import {SERVICES} from '../services/list.js'
 import {fileSettings} from '../services/paths.js'
-import {plugin} from '../services/plugin.js'
 import {withoutPreset} from '../services/presets.js'
 import type {Finding} from '../../config/format/cross-checks.js'
 
@@ -87,8 +86,9 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     })),
   ]
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}
+  const needsPlugin = 'plugin' in kind.settings
+  if (needsPlugin && !('plugin' in service)) findings.push({path: [...at, 'plugin'], ...noPlugin})
   const users = [
-    ...(kind === plugin ? [{user: service, place: []}] : []),
     {user: fieldsOf(service['update']), place: ['update']},
     ...listOf(service['health_checks']).map((check, index) => ({
       user: fieldsOf(check),

@@ -273,7 +273,8 @@ function checksOf(raw: RawService, timeoutMs: number, reading: Reading): Service
   const kind = kindOf(raw)
   const own = kind.read?.(raw) ?? {}
   const host = raw.host === undefined ? undefined : hostOf(raw.host)
-  const usual = checks === undefined ? (kind.checks?.(own) ?? []) : []
+  const usual =
+    checks === undefined ? (kind.checks?.({...own, ...defined({plugin: ownPlugin(raw, reading)})}) ?? []) : []
   return {
     name,
     ...(isInCluster(raw) && checks?.length !== 0 && {guest: {type, ...defined({vmid: own.vmid})}}),

@@ -4,7 +4,9 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {redact} from '../../domain/text/redact.js'
 import {formatDuration} from '../../domain/time/duration.js'
-import type {Ended, Programs} from './program.js'
+import {afterWaiting} from '../../domain/time/time-limit.js'
+import {ProgramTimeout} from './ending.js'
+import type {Ended, Programs, Running} from './program.js'
 
 /** A program of the user that does something for a service or a channel. The protocol is in docs/guides/plugins.md. */
 export interface Plugin {
@@ -46,56 +48,119 @@ export function secretsOf(value: unknown, isSecret = false): string[] {
 
 /** Python would write compiled files beside the libraries of a plugin, and `config trust` covers every file there. */
 const NO_CACHE = {PYTHONDONTWRITEBYTECODE: '1'}
-const MOST_BYTES = 2 ** 20
-const MOST_TEXT = 500
+const MAX_BYTES = 2 ** 20
+const MAX_MESSAGE_LENGTH = 500
+/** How long the helper processes of a transfer may need to exit after the plugin. */
+const LINGER_MS = 2000
 
-const answerSchema = z.strictObject({
-  error: z.optional(z.string()),
-  services: z.optional(z.array(z.object({name: z.string(), options: z.optional(z.record(z.string(), z.unknown()))}))),
+const optionsSchema = z.optional(z.record(z.string(), z.unknown()))
+/** The names of guests that the autopilot creates for restores and restore tests begin like this. */
+export const TEMPORARY_GUEST = {restore: 'homelab-restore-', test: 'homelab-test-'} as const
+export const guestList = z.array(
+  z.object({name: z.string().check(z.minLength(1)), host: z.optional(z.string()), options: optionsSchema}),
+)
+
+const commonAnswer = {
+  services: z.optional(z.array(z.object({name: z.string(), options: optionsSchema}))),
+  guests: z.optional(guestList),
   warnings: z.optional(z.array(z.string())),
   updates: z.optional(
     z.array(z.object({name: z.string(), installed: z.optional(z.string()), available: z.optional(z.string())})),
   ),
-})
-export type PluginAnswer = z.infer<typeof answerSchema>
+}
+export type PluginAnswer = AnswerWith<typeof commonAnswer>
+export type AnswerWith<Keys extends z.core.$ZodShape> = z.infer<z.ZodMiniObject<Keys, z.core.$strict>>
 
-/** Runs a plugin until it ends. Afterwards, all processes that it has started are killed. */
-export async function runPlugin(
-  {find, name, options, timeoutMs}: Plugin,
+export interface PluginCall<Keys extends z.core.$ZodShape> {
+  readonly request: {readonly action: string}
+  /** The keys that the response may have, besides `error`. */
+  readonly keys: Keys
+  /** Set for a transfer, whose time limit applies only while this count of bytes does not grow. */
+  readonly movedBytes?: () => number
+}
+
+/** Runs a plugin for a service or a notification channel. See `callPlugin`. */
+export function runPlugin(
+  plugin: Plugin,
   request: PluginRequest,
   programs: Programs,
 ): Promise<Result<PluginAnswer, Failure>> {
+  return callPlugin(plugin, {request, keys: commonAnswer}, programs)
+}
+
+/**
+ * Runs a plugin until it exits, and then kills all processes that it has started. Fails with `config-invalid` if the plugin must
+ * not be run, and with `task-failed` for every fault of the plugin.
+ */
+export async function callPlugin<Keys extends z.core.$ZodShape>(
+  {find, name, options, timeoutMs}: Plugin,
+  {keys, movedBytes, request}: PluginCall<Keys>,
+  programs: Programs,
+): Promise<Result<AnswerWith<Keys>, Failure>> {
   const file = find()
   if (file.isErr()) return err(file.error)
   const parts: Buffer[] = []
   let bytes = 0
-  const result = await programs.within(timeoutMs, (limited) => {
-    const {ended, process: child, stop} = limited.start({command: file.value, args: [], env: NO_CACHE})
+  let problem: string | undefined
+  const result = await programs.within(movedBytes === undefined ? timeoutMs : Infinity, async (limited) => {
+    const running = limited.start({command: file.value, args: [], env: NO_CACHE})
+    const {ended, process: child, stop} = running
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', ({length}: Buffer | string) => {
         bytes += length
-        if (bytes <= MOST_BYTES) return
+        if (bytes <= MAX_BYTES) return
+        problem = 'printed more than 1 MiB'
         stream.destroy()
         stop()
       })
     }
 
     child.stdout.on('data', (part: Buffer) => parts.push(part))
-    child.once('exit', stop)
     child.stdin.end(`${JSON.stringify({...request, options})}\n`)
+    if (movedBytes === undefined) child.once('exit', stop)
+    else problem = (await superviseTransfer(running, timeoutMs, movedBytes)) ?? problem
     return ended
   })
+  if (result.isLate === true) problem ??= `did not end within ${formatDuration(timeoutMs / 1000)}`
+
   const clean = (text: string): string => redact(text, secretsOf(options))
   const answer =
-    bytes > MOST_BYTES
-      ? err('printed more than 1 MiB')
-      : result.isLate === true
-        ? err(`did not end within ${formatDuration(timeoutMs / 1000)}`)
-        : answerOf({...result, stderr: clean(result.stderr)}, clean(Buffer.concat(parts).toString()))
-  return answer.mapErr((text) => failure('task-failed', `plugin ${name}: ${text.slice(0, MOST_TEXT)}`))
+    problem === undefined
+      ? answerOf({...result, stderr: clean(result.stderr)}, clean(Buffer.concat(parts).toString()), keys)
+      : err(problem)
+  return answer.mapErr((text) => failure('task-failed', `plugin ${name}: ${text.slice(0, MAX_MESSAGE_LENGTH)}`))
 }
 
-function answerOf({code, notFound, stderr}: Ended, text: string): Result<PluginAnswer, string> {
+/** Waits for a plugin that moves data, and returns why its response must not be believed. */
+async function superviseTransfer(
+  {ended, process: child, stop}: Running,
+  timeoutMs: number,
+  movedBytes: () => number,
+): Promise<string | undefined> {
+  const stall = new ProgramTimeout(child, timeoutMs, movedBytes)
+  let hasLeftWork = false
+  let stopWaiting: (() => void) | undefined
+  child.once('exit', (code) => {
+    stall.clear()
+    if (code !== 0) return stop()
+    // A process that keeps the output open may still be writing a disk, which killing it would leave incomplete.
+    stopWaiting = afterWaiting(LINGER_MS, () => {
+      hasLeftWork = true
+      stop()
+    })
+  })
+  await ended
+  stopWaiting?.()
+  stop()
+  if (stall.hasExpired) return `transferred no data for ${formatDuration(timeoutMs / 1000)}`
+  return hasLeftWork ? 'exited while a process that it had started was still running' : undefined
+}
+
+function answerOf<Keys extends z.core.$ZodShape>(
+  {code, notFound, stderr}: Ended,
+  text: string,
+  keys: Keys,
+): Result<AnswerWith<Keys>, string> {
   if (notFound) return err('cannot be started: the program in its first line is not installed')
   if (code !== 0) {
     const last = trimmedLines(stderr).slice(-3).join('; ')
@@ -109,14 +174,12 @@ function answerOf({code, notFound, stderr}: Ended, text: string): Result<PluginA
     return err(text.trim() === '' ? 'printed nothing instead of JSON, e.g. {}' : 'did not print one JSON document')
   }
 
-  const {data, error} = answerSchema.safeParse(document)
-  if (data === undefined) {
-    const [issue] = error?.issues ?? []
-    const place = issue?.code === 'unrecognized_keys' ? issue.keys[0] : issue?.path.join('.')
-    return err(
-      `printed JSON that does not fit${place ? `: ${place}` : ''}; known are error, services, warnings and updates`,
-    )
-  }
-
-  return data.error === undefined ? ok(data) : err(data.error)
+  const reported = z.object({error: z.string()}).safeParse(document)
+  if (reported.success) return err(reported.data.error)
+  const parsed = z.strictObject(keys).safeParse(document)
+  if (parsed.success) return ok(parsed.data)
+  const [issue] = parsed.error.issues
+  const field = issue?.code === 'unrecognized_keys' ? issue.keys[0] : issue?.path.join('.')
+  const known = ['error', ...Object.keys(keys)].join(', ')
+  return err(`printed an invalid response${field ? `: check "${field}"` : ''} (valid keys: ${known})`)
 }

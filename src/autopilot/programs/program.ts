@@ -169,6 +169,23 @@ export class Programs {
     )
   }
 
+  /** Like `within`, but without a time limit: the function ends its programs by calling `cancel`. */
+  async cancellable<T>(work: (programs: Programs, cancel: () => void) => PromiseLike<T>): Promise<T> {
+    const cancelled = new AbortController()
+    const cancel = (): void => cancelled.abort()
+    const {environment, memory, signal, simulation, timeoutMs} = this
+    if (signal?.aborted === true) cancel()
+    signal?.addEventListener('abort', cancel)
+    try {
+      return await work(
+        new Programs(environment, cancelled.signal, true, timeoutMs, undefined, simulation, memory),
+        cancel,
+      )
+    } finally {
+      signal?.removeEventListener('abort', cancel)
+    }
+  }
+
   /** Marks work that must be completed before this process exits, even after an interruption. */
   async finish<T>(work: Promise<T>): Promise<T> {
     this.#last.add(work)

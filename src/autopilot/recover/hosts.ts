@@ -67,7 +67,7 @@ export function surveyHost(
     const entries = parents.size === 0 ? [] : yield* query(ENTRIES, ['sh', ...parents], service.host, programs)
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
-    if (service.plugin !== undefined) return ok({hostname, conflict: 'its plugin may overwrite existing data'})
+    if (service.type === 'plugin') return ok({hostname, conflict: 'its plugin may overwrite existing data'})
     if (yield* replacesGuest(autopilot, service, backup)) return ok({hostname, conflict: 'the guest exists'})
     const application = service.type === 'docker' ? await readApplication(service, programs) : undefined
     const [container] = application?.isOk() === true ? application.value.containers : []

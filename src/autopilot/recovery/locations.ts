@@ -5,7 +5,15 @@ import type {Guest} from '../../domain/guest.js'
 import type {Autopilot} from '../autopilot.js'
 import {lostWithAny} from '../catalog/survival.js'
 import {esxiHostname, type EsxiHost} from '../settings/esxi.js'
-import {HERE, HOME, hostLocation, repositoryHost, shareServer, type Location} from '../settings/location.js'
+import {
+  HERE,
+  HOME,
+  hostLocation,
+  repositoryHost,
+  serviceHost,
+  shareServer,
+  type Location,
+} from '../settings/location.js'
 import {
   guestSelector,
   type BackupSettings,
@@ -45,8 +53,11 @@ export class Locations {
 
   ofService(service: ServiceSettings): Location {
     if (service.esxi !== undefined) return this.#ofEsxiHost(service.esxi.host)
-    if (!isInCluster(service))
-      return service.host === undefined ? this.here : this.ofHost(service.host.destination.replace(/^.*@/, ''))
+    if (!isInCluster(service)) {
+      const host = serviceHost(service)
+      return host === undefined ? this.here : this.ofHost(host)
+    }
+
     const guest = this.guestOf(service)
     if (guest === undefined) return {with: [], isElsewhere: false}
     const {storages = []} = this.cluster.configs.get(guest) ?? {}

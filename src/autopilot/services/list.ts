@@ -7,11 +7,23 @@ import {lxc, vm} from './guest.js'
 import {host} from './host.js'
 import type {ServiceKind} from './kind.js'
 import {libvirt} from './libvirt.js'
+import {pluginGuest} from './plugin-guest.js'
 import {plugin} from './plugin.js'
 import {systemd} from './systemd.js'
 
 /** All kinds of services, in the order in which they are offered. */
-export const SERVICES: readonly ServiceKind[] = [vm, lxc, host, compose, libvirt, esxi, systemd, generic, plugin]
+export const SERVICES: readonly ServiceKind[] = [
+  vm,
+  lxc,
+  host,
+  compose,
+  libvirt,
+  esxi,
+  systemd,
+  generic,
+  plugin,
+  pluginGuest,
+]
 
 export function kindOf({type}: Pick<ServiceSettings, 'type'>): ServiceKind {
   return [...SERVICES, clusterExport].find((kind) => kind.type === type)!

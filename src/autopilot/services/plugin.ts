@@ -22,7 +22,7 @@ export const plugin: ServiceKind = {
   settings: {
     plugin: optional(
       pluginName,
-      'File name of a plugin in the `plugins.d` folder. The service type `plugin` requires the `plugin` key.',
+      'File name of a plugin in the `plugins.d` folder. The service types `plugin` and `plugin-guest` require the `plugin` key.',
     ),
     ...pluginKeys,
     exclude,

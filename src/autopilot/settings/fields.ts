@@ -32,7 +32,11 @@ export const ownPlugin = optional(
 /** Keys that can be set together with `plugin`. */
 export const pluginKeys = {
   options: optional(z.record(z.string(), z.unknown()), 'Settings that the autopilot passes to the plugin unchanged.'),
-  timeout: optional(duration, 'Time limit for one call of the plugin.', '1h'),
+  timeout: optional(
+    duration,
+    'Time limit for one call of the plugin. While a hypervisor plugin transfers a guest, the limit applies only to stalls.',
+    '1h',
+  ),
 }
 
 /** Converts a command to a list of words. It can be given as a line or as a list. */

@@ -1,6 +1,6 @@
 import path from 'node:path'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../domain/text/ip-address.js'
-import type {BackupSettings} from './settings.js'
+import type {BackupSettings, ServiceSettings} from './settings.js'
 
 /** Where something is. */
 export interface Location {
@@ -39,6 +39,11 @@ export function hostLocation(host: string): Location {
   return isHere
     ? {with: [HERE], isElsewhere: false}
     : {with: ip === undefined && isNear && short !== host ? [host, short] : [host], isElsewhere: !isNear}
+}
+
+/** Returns the name or address of the host of a service outside the cluster; undefined for this machine. */
+export function serviceHost({host, runsOn}: ServiceSettings): string | undefined {
+  return runsOn ?? host?.destination.replace(/^.*@/, '')
 }
 
 /** Returns the host of a repository of restic that is not on this computer; undefined for services that are known by their name only. */

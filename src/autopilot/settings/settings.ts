@@ -58,12 +58,16 @@ export interface ServiceSettings {
   readonly project?: string
   /** Name of a container that was started with `docker run`. Only for `docker`, instead of `compose`. */
   readonly container?: string
-  /** Plugin that writes the files to back up, and restores them. Only for `plugin`. */
+  /** Plugin that backs up and restores the service. Only for `plugin` and `plugin-guest`. */
   readonly plugin?: Plugin
   /** Name of the virtual machine in libvirt. Only for `libvirt`. */
   readonly domain?: string
   /** The VM and its host. Only for `esxi`. */
   readonly esxi?: EsxiVmSettings
+  /** Name of the guest on its hypervisor. Only for `plugin-guest`. */
+  readonly guest?: string
+  /** Name or address of the hypervisor's host, if the autopilot does not log in to it over SSH. */
+  readonly runsOn?: string
   /** Name of the systemd unit. Only for `systemd`. */
   readonly unit?: string
   /** Shell commands that run on the host before and after its files are read. Not for guests. */

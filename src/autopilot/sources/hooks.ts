@@ -17,7 +17,7 @@ const THAW_MS = 2 * 3_600_000
  */
 export function withHooks<T>(
   service: ServiceSettings,
-  files: ServiceFiles,
+  files: Pick<ServiceFiles, 'freeze' | 'hookFolder' | 'thaw'>,
   programs: Programs,
   read: (preStartedAt: number | undefined) => Async<T>,
 ): Async<{readonly value: T; readonly cleanupFailure?: Failure}> {

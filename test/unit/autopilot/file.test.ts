@@ -98,7 +98,7 @@ describe('the autopilot file', () => {
       'two services named one',
     )
     expect(await problems('', {'a.yaml': 'name: one\ntype: vmm'})).to.deep.equal([
-      '2:1 type: is not valid (use vm, lxc, host, docker, libvirt, esxi, systemd, generic, plugin, caddy or nginx-proxy-manager)',
+      '2:1 type: is not valid (use vm, lxc, host, docker, libvirt, esxi, systemd, generic, plugin, plugin-guest, caddy or nginx-proxy-manager)',
     ])
   })
 
@@ -303,7 +303,7 @@ services:
     expect(await problems(wrong)).to.deep.equal([
       '2:5 services[0].plugin: is missing (add the name of a program in plugins.d)',
       '2:29 services[0].backup_paths: cannot be used with type: plugin (put it into options, for the plugin)',
-      '3:25 services[1].options: cannot be used with type: vm (remove it, or use type: plugin)',
+      '3:25 services[1].options: cannot be used with type: vm (remove it, or use type: plugin or type: plugin-guest)',
       '3:38 services[1].update.plugin: is missing (add the name of a program in plugins.d)',
       '3:82 services[1].health_checks[0].plugin: is missing (add the name of a program in plugins.d)',
       '4:29 services[2].plugin: is not valid (use the name of a program in plugins.d, without its folder)',

@@ -104,6 +104,7 @@ const OMISSION_TESTS: Readonly<Record<string, string>> = {
   docker: 'consists of its folder, volumes and mounts, wherever links lead',
   libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
   esxi: 'a backup follows disks into subfolders and other datastores, and lists those that it leaves out',
+  'plugin-guest': 'reports a component that is left out, and keeps the replaced guest that still has it',
   plugin: 'is everything if a plugin succeeds without writing a file',
 }
 

@@ -22,10 +22,13 @@ const MISTAKES: Readonly<Record<string, readonly [script: string, message: strin
   'prints nothing': ['true', 'printed nothing instead of JSON, e.g. {}'],
   'prints no JSON': ['echo done', 'did not print one JSON document'],
   'prints two documents': ['echo "{}{}"', 'did not print one JSON document'],
-  'prints a list': ['echo "[]"', 'printed JSON that does not fit; known are error, services, warnings and updates'],
+  'prints a list': [
+    'echo "[]"',
+    'printed an invalid response (valid keys: error, services, guests, warnings, updates)',
+  ],
   'prints an unknown key': [
     `echo '{"ok": false}'`,
-    'printed JSON that does not fit: ok; known are error, services, warnings and updates',
+    'printed an invalid response: check "ok" (valid keys: error, services, guests, warnings, updates)',
   ],
   'prints without end': ['yes', 'printed more than 1 MiB'],
   'complains without end': ['yes >&2', 'printed more than 1 MiB'],

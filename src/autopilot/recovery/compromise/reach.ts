@@ -3,7 +3,7 @@ import type {Autopilot} from '../../autopilot.js'
 import type {Receipt} from '../../catalog/records.js'
 import {whyNotImmutable} from '../../jobs/immutability.js'
 import {esxiHostname} from '../../settings/esxi.js'
-import {HERE, hostLocation, repositoryHost, withoutLogin} from '../../settings/location.js'
+import {HERE, hostLocation, repositoryHost, serviceHost, withoutLogin} from '../../settings/location.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 import {copyTargets, destinationsOf, type Target} from '../../settings/target.js'
 import {accessTo} from '../access.js'
@@ -53,10 +53,15 @@ export class Reach {
     if (names.has(HERE)) return {reason: `${name} is served by this machine; if its address is a tunnel, set its place`}
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
       return {reason: `${name} is served by a node or guest of the cluster`}
-    const service = autopilot.settings.services.find(
-      (other) => other.host !== undefined && isThere(other.host.destination.replace(/^.*@/, '')),
-    )
-    if (service !== undefined) return {reason: `the SSH login of ${service.name} reaches the server of ${name}`}
+    const service = autopilot.settings.services.find((other) => {
+      const otherHost = serviceHost(other)
+      return otherHost !== undefined && isThere(otherHost)
+    })
+    if (service !== undefined) {
+      const login = service.host === undefined ? 'login' : 'SSH login'
+      return {reason: `the ${login} of ${service.name} reaches the server of ${name}`}
+    }
+
     const {esxiHosts = []} = autopilot.settings
     const esxi = esxiHosts.find((other) => isThere(other.name) || isThere(esxiHostname(other)))
     if (esxi !== undefined) return {reason: `the login to the ESXi host ${esxi.name} reaches the server of ${name}`}

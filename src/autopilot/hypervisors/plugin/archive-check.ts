@@ -1,0 +1,48 @@
+import {isWithin} from '../../programs/paths.js'
+import {TarSplitter} from '../../programs/tar-format.js'
+import {absoluteName} from '../../programs/tar.js'
+import type {Component} from '../../settings/component.js'
+
+const BLOCK_BYTES = 512
+
+/** Checks the structure of the tar archive that a plugin exports, while it is streamed. It never expands holes. */
+export class ArchiveCheck {
+  /** The size of the stream so far. */
+  bytes = 0
+  readonly #splitter = new TarSplitter()
+  /** The paths of the components for which no data has arrived yet, with their names. */
+  readonly #missing: Map<string, string>
+  #hasData = false
+  #hasEnded = false
+  #continuesAfterEnd = false
+
+  constructor(components: readonly Component[]) {
+    const included = components.filter(({leftOut}) => leftOut === undefined)
+    this.#missing = new Map(included.map(({name}) => [absoluteName(name), name]))
+  }
+
+  update(chunk: Uint8Array): void {
+    this.bytes += chunk.length
+    for (const piece of this.#splitter.split(chunk)) {
+      // Padding is always shorter than a block.
+      if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
+      if (piece.kind !== 'header') continue
+      this.#continuesAfterEnd ||= this.#hasEnded
+      const {name, sparseBytes, storedBytes} = piece.header
+      if ((sparseBytes ?? storedBytes) === 0) continue
+      this.#hasData = true
+      for (const path of this.#missing.keys()) if (isWithin(absoluteName(name), path)) this.#missing.delete(path)
+    }
+  }
+
+  /** Why the archive cannot be a complete backup; undefined if it can. Read it after the end of the stream. */
+  get defect(): string | undefined {
+    if (this.bytes === 0) return 'nothing was written to the pipe'
+    if (this.#splitter.defect !== undefined) return `it is not an uncompressed tar archive (${this.#splitter.defect})`
+    if (!this.#splitter.isComplete) return 'its end is missing'
+    // tar stops extracting at the first end marker.
+    if (this.#continuesAfterEnd) return 'it consists of several tar archives'
+    if (this.#missing.size > 0) return `it has no data for ${[...this.#missing.values()].join(', ')}`
+    return this.#hasData ? undefined : 'it contains no data'
+  }
+}

@@ -1,0 +1,143 @@
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import type {PowerChange} from '../../catalog/hypervisor.js'
+import type {Async} from '../../catalog/payload.js'
+import {callPlugin, guestList, type AnswerWith, type Plugin} from '../../programs/plugin.js'
+import type {Programs} from '../../programs/program.js'
+import type {Component} from '../../settings/component.js'
+
+const text = z.string().check(z.minLength(1), z.maxLength(500))
+const warnings = z.optional(z.array(text))
+const component = z.strictObject({name: text, leftOut: z.optional(text), remedy: z.optional(text)})
+
+/** The keys of the response to each action. The protocol is described in docs/guides/hypervisor-plugins.md. */
+const RESPONSES = {
+  capabilities: {actions: z.array(z.string())},
+  services: {guests: guestList},
+  state: {state: z.enum(['running', 'stopped', 'paused'])},
+  start: {},
+  stop: {},
+  components: {components: z.array(component)},
+  export: {warnings},
+  cleanup: {},
+  import: {bytes: z.int()},
+  rename: {},
+  delete: {},
+  snapshots: {snapshots: z.array(z.string())},
+  snapshot_create: {},
+  snapshot_revert: {},
+  snapshot_delete: {},
+  test_boot: {booted: text},
+}
+export type Action = keyof typeof RESPONSES
+export type Response<A extends Action> = AnswerWith<(typeof RESPONSES)[A]>
+
+/** The actions that each feature needs, besides `capabilities`, `services` and `state`. */
+export const FEATURES = {
+  backup: ['components', 'export'],
+  power: ['start', 'stop'],
+  restore: ['import', 'rename', 'delete'],
+  'restore-test': ['import', 'test_boot', 'delete'],
+  rollback: ['snapshots', 'snapshot_create', 'snapshot_revert', 'snapshot_delete', 'start'],
+} as const satisfies Record<string, readonly Action[]>
+
+/**
+ * The hypervisor behind a plugin. Each change is confirmed with a second request, so that a plugin cannot report work as done that
+ * it has only begun. All methods fail with `task-failed` for a fault of the plugin.
+ */
+export class PluginHost {
+  constructor(
+    readonly plugin: Plugin,
+    readonly programs: Programs,
+  ) {}
+
+  /** Runs work that must be completed even after an interruption. */
+  uninterrupted<T>(work: (host: PluginHost) => Async<T>): Async<T> {
+    const host = new PluginHost(this.plugin, this.programs.lasting())
+    return new ResultAsync(this.programs.finish(Promise.resolve(work(host))))
+  }
+
+  /** @param movedBytes counts the data of a transfer */
+  call<A extends Action>(action: A, fields: object = {}, movedBytes?: () => number): Async<Response<A>> {
+    const call = {request: {action, ...fields}, keys: RESPONSES[action], ...(movedBytes && {movedBytes})}
+    return new ResultAsync(callPlugin(this.plugin, call, this.programs))
+  }
+
+  /** Returns those of the actions that the plugin does not declare. */
+  missing(actions: readonly Action[]): Async<Action[]> {
+    return this.call('capabilities').map((declared) => actions.filter((action) => !declared.actions.includes(action)))
+  }
+
+  /**
+   * Fails with `not-supported` unless the plugin declares all of these actions.
+   * @param purpose completes the sentence "The plugin cannot …"
+   */
+  require(actions: readonly Action[], purpose: string): Async<void> {
+    return this.missing(actions).andThen((missing) =>
+      missing.length === 0 ? ok() : fail('not-supported', this.cannot(purpose, missing)),
+    )
+  }
+
+  cannot(purpose: string, missing: readonly Action[]): string {
+    return `plugin ${this.plugin.name} cannot ${purpose}: it does not implement ${missing.join(', ')}`
+  }
+
+  guests(): Async<string[]> {
+    return this.call('services').map(({guests}) => guests.map(({name}) => name))
+  }
+
+  /** Fails with `not-found` if the guest does not exist. */
+  checkExists(guest: string): Async<void> {
+    const missing = failure('not-found', `plugin ${this.plugin.name} does not list a guest named ${guest}`, {
+      hint: 'Check guest and options in the config file',
+    })
+    return this.guests().andThen((guests) => (guests.includes(guest) ? ok() : err(missing)))
+  }
+
+  state(guest: string): Async<Response<'state'>['state']> {
+    return this.call('state', {guest}).map(({state}) => state)
+  }
+
+  components(guest: string): Async<Component[]> {
+    // JSON has no undefined values.
+    return this.call('components', {guest}).map(({components}) => components as Component[])
+  }
+
+  /** Does nothing if the guest is in the wanted state. */
+  power(guest: string, change: PowerChange): Async<void> {
+    const wanted = change === 'start' ? 'running' : 'stopped'
+    return this.state(guest).andThen((before) => {
+      if (before === wanted) return ok()
+      return this.call(change, {guest})
+        .andThen(() => this.state(guest))
+        .andThen((state) => this.confirm(state === wanted, change, `${guest} is ${state}`))
+    })
+  }
+
+  rename(guest: string, name: string): Async<void> {
+    return this.call('rename', {guest, name})
+      .andThen(() => this.guests())
+      .andThen((guests) => {
+        const isRenamed = guests.includes(name) && !guests.includes(guest)
+        return this.confirm(isRenamed, 'rename', `${guest} was not renamed to ${name}`)
+      })
+  }
+
+  /** Does nothing if the guest does not exist. */
+  delete(guest: string): Async<void> {
+    const exists = () => this.guests().map((guests) => guests.includes(guest))
+    return exists().andThen((existed) => {
+      if (!existed) return ok()
+      return this.call('delete', {guest})
+        .andThen(exists)
+        .andThen((remains) => this.confirm(!remains, 'delete', `${guest} still exists`))
+    })
+  }
+
+  /** Fails if the host contradicts the plugin's response to an action. */
+  confirm(isDone: boolean, action: Action, observation: string): Result<void, Failure> {
+    if (isDone) return ok()
+    return fail('task-failed', `plugin ${this.plugin.name} reported success for ${action}, but ${observation}`)
+  }
+}

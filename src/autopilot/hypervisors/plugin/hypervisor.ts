@@ -1,0 +1,75 @@
+import {okAsync} from 'neverthrow'
+import type {Autopilot} from '../../autopilot.js'
+import type {Hypervisor} from '../../catalog/hypervisor.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Plugin} from '../../programs/plugin.js'
+import type {Programs} from '../../programs/program.js'
+import type {Limitation} from '../../settings/limitation.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {fileRestorer} from '../../sources/restore-files.js'
+import {hostUpdater} from '../../updates/hosts.js'
+import {pluginCapturer} from './capture.js'
+import {FEATURES, PluginHost, type Action} from './host.js'
+import {planRestore, restoreGuest} from './restorer.js'
+import {pluginSandbox} from './sandbox.js'
+import {pluginSnapshots} from './snapshots.js'
+
+/** What a plugin cannot do without the actions of each feature, and how to do without it. */
+const LIMITATIONS = [
+  {feature: 'backup', purpose: 'back up guests', remedy: 'Set backup to false'},
+  {feature: 'power', purpose: 'start and stop guests', remedy: 'Use the tools of the hypervisor'},
+  {feature: 'restore', purpose: 'restore guests', remedy: 'Extract a backup with backup restore --to DIR'},
+  {feature: 'restore-test', purpose: 'test restores', remedy: 'Set restore_testing.enabled to false'},
+  {feature: 'rollback', purpose: 'roll back updates', remedy: 'Set update.snapshot to false'},
+] as const
+
+/** Returns the driver for one guest of a hypervisor plugin. */
+export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot): Hypervisor {
+  const {guest = service.name, name} = service
+  const host = new PluginHost(service.plugin!, autopilot.programs)
+  const subject = {host, guest, service: name}
+  // Extracting the archive needs neither the plugin nor its hypervisor, which may both be lost.
+  const files = fileRestorer(service, {paths: async () => okAsync([])}, autopilot)
+  return {
+    ...pluginCapturer(host, guest, service),
+    capabilities: {toFolder: true, asNewGuest: true, hasFiles: false},
+    planRestore: (request) =>
+      request.target === undefined ? planRestore(subject, request) : files.planRestore(request),
+    restore: (request, context) =>
+      request.target === undefined ? restoreGuest(subject, request, context) : files.restore(request, context),
+    sandbox: pluginSandbox(host, name),
+    power: (change) => host.require([change], `${change} guests`).andThen(() => host.power(guest, change)),
+    updater(update) {
+      const snapshots = update.snapshot ? pluginSnapshots(host, guest) : undefined
+      return okAsync(hostUpdater(service, update, autopilot, autopilot.signal, snapshots))
+    },
+  }
+}
+
+/** Returns the features for which the plugin of a service does not declare all actions. Fails with `task-failed`. */
+export function pluginLimitations({plugin}: ServiceSettings, {programs}: Autopilot): Async<readonly Limitation[]> {
+  const host = new PluginHost(plugin!, programs)
+  return host.call('capabilities').map(({actions}) =>
+    LIMITATIONS.flatMap(({feature, purpose, remedy}) => {
+      const needed: readonly Action[] = FEATURES[feature]
+      const missing = needed.filter((action) => !actions.includes(action))
+      return missing.length === 0 ? [] : {feature, text: host.cannot(purpose, missing), remedy}
+    }),
+  )
+}
+
+/** Returns why a guest is not running, or undefined if it is. The plugin is killed when `signal` is aborted. */
+export function findGuestProblem(
+  plugin: Plugin,
+  guest: string,
+  programs: Programs,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  return programs.cancellable((cancellable, cancel) => {
+    signal.addEventListener('abort', cancel)
+    return new PluginHost(plugin, cancellable).state(guest).match(
+      (state) => (state === 'running' ? undefined : `the guest is ${state}`),
+      ({message}) => message,
+    )
+  })
+}

@@ -1,0 +1,206 @@
+import {randomUUID} from 'node:crypto'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail, failure} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RestoreContext, Restored, RestoreFailure, RestorePlan, RestoreRequest} from '../../catalog/restorer.js'
+import {shortBackupId, UNSIGNED} from '../../catalog/selection.js'
+import {TEMPORARY_GUEST} from '../../programs/plugin.js'
+import {tarOf} from '../../sources/unpack.js'
+import {FEATURES, type PluginHost} from './host.js'
+import {shortHash} from './sandbox.js'
+import {importGuest} from './transfer.js'
+
+// A backup is always imported under a temporary name, and renamed only after all of it was verified. The plugin therefore never
+// overwrites a guest. Each import has a new name, so a name that was recorded as `staged` always stands for a complete guest.
+
+/** A name that is safe as a path segment and as an argument, because the plugin will use it as both. */
+const NEW_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
+
+/** The guest of a service. */
+export interface PluginGuest {
+  readonly host: PluginHost
+  readonly guest: string
+  readonly service: string
+}
+
+/** Describes a restore. Fails with `already-exists`, `not-supported`, `refused` or `usage`. */
+export function planRestore(subject: PluginGuest, request: RestoreRequest): Async<RestorePlan> {
+  const {guest, host, service} = subject
+  const {as, backup, inPlace, isNamed, isResumed} = request
+  return safeTry(async function* () {
+    if (as !== undefined && !NEW_NAME.test(as)) {
+      return fail('usage', `invalid name for --as: ${JSON.stringify(as)}`, {
+        hint: 'Use up to 63 letters, digits, dots, dashes and underscores, and begin with a letter or digit',
+      })
+    }
+
+    // A forged backup could define a guest that has access to its host.
+    if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
+      const reason =
+        backup.from === undefined ? `${backup.id} ${UNSIGNED}` : `${service} has only backups from ${backup.from}`
+      return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
+    }
+
+    yield* host.require(FEATURES.restore, 'restore guests')
+    const guests = yield* host.guests()
+    const name = nameFor(guest, request, guests)
+    const replaces = inPlace && guests.includes(guest)
+    if (!inPlace && !isResumed && guests.includes(name)) return err(nameTaken(name))
+    const preview = {service, backup: backup.id, guest: name, inPlace: replaces}
+    const id = shortBackupId(backup.id)
+    if (!replaces) return ok({preview, text: `would restore ${id} as the new guest ${name}`, warnings: []})
+
+    const isStopped = (yield* host.state(guest)) === 'stopped'
+    yield* host.require(isStopped ? ['components'] : ['components', ...FEATURES.power], `replace ${guest}`)
+    const text = `would restore ${id} next to ${guest}, and then replace ${guest}; its current disks and snapshots are lost`
+    return ok({preview, text, warnings: [], confirmation: {question: `Overwrite ${guest}?`, name: guest}})
+  })
+}
+
+/** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
+export function restoreGuest(subject: PluginGuest, request: RestoreRequest, context: RestoreContext): Async<Restored> {
+  const {guest, host} = subject
+  const {before, restored, staged} = context.progress
+  const {inPlace} = request
+  return safeTry(async function* () {
+    if (restored !== undefined && staged !== undefined)
+      return finish(subject, request, {staged, restored, wasRunning: before?.wasRunning === true})
+
+    const guests = yield* host.guests()
+    const name = nameFor(guest, request, guests)
+    if (!inPlace && guests.includes(name)) return err(nameTaken(name))
+    const isMovedAside = guests.includes(replacedName(guest, staged ?? '')) || !guests.includes(guest)
+    const isPartial = before !== undefined && (before.isPartial === true || isMovedAside)
+    let wasRunning = before?.wasRunning === true
+    if (inPlace && !isPartial && request.isResumed && context.isScheduled)
+      return err(await abandon(subject, wasRunning))
+
+    // If the staged guest is gone, it may have been renamed or deleted. Only a new import is right in both cases.
+    const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
+    const imported = isStaged
+      ? staged
+      : yield* stage(subject, request, name, guests).mapErr((failed) => ({...failed, isPartial}))
+    context.onProgress({staged: imported})
+
+    if (inPlace && guests.includes(guest)) {
+      const stopped = await host.state(guest).andThen((state) => {
+        wasRunning ||= state !== 'stopped'
+        context.onProgress({before: {tasks: [], wasRunning, isPartial}})
+        return host.power(guest, 'stop')
+      })
+      if (stopped.isErr()) {
+        await host.uninterrupted((lasting) => lasting.delete(imported))
+        return err<never, RestoreFailure>({...stopped.error, isPartial})
+      }
+    }
+
+    yield* swap(subject, imported, name, inPlace && guests.includes(guest))
+    const result = resultOf(subject, request, name, wasRunning)
+    context.onProgress({restored: result})
+    return finish(subject, request, {staged: imported, restored: result, wasRunning})
+  })
+}
+
+/** Starts a guest that was running before. The replaced guest is deleted only after that has worked. */
+function finish(
+  subject: PluginGuest,
+  request: RestoreRequest,
+  {restored, staged, wasRunning}: {readonly staged: string; readonly restored: Restored; readonly wasRunning: boolean},
+): Async<Restored> {
+  const {guest, host} = subject
+  const started = wasRunning ? host.power(guest, 'start') : okAsync()
+  return started
+    .mapErr((failed) => unfinished(failed, guest, staged))
+    .andThen(() => dropReplaced(subject, request, staged, restored))
+}
+
+/** A deleted guest comes back under its own name. */
+function nameFor(guest: string, {as, inPlace}: RestoreRequest, guests: readonly string[]): string {
+  return as ?? (inPlace || !guests.includes(guest) ? guest : `${guest}-restored`)
+}
+
+function stagedPrefix(name: string): string {
+  return `${TEMPORARY_GUEST.restore}${shortHash(name)}-`
+}
+
+function replacedName(guest: string, staged: string): string {
+  return `${guest}-old-${staged.slice(-8)}`
+}
+
+function nameTaken(name: string): RestoreFailure {
+  return failure('already-exists', `a guest named ${name} already exists`, {hint: 'Choose another name with --as NAME'})
+}
+
+/** Imports the backup, and returns the temporary name of the verified guest. */
+function stage(
+  {guest, host}: PluginGuest,
+  {backup, open}: RestoreRequest,
+  name: string,
+  guests: readonly string[],
+): Async<string> {
+  const prefix = stagedPrefix(name)
+  return safeTry(async function* () {
+    const stream = yield* tarOf(yield* open(), backup.id)
+    for (const leftover of guests.filter((other) => other.startsWith(prefix))) yield* host.delete(leftover)
+    const staged = prefix + shortHash(randomUUID())
+    yield* importGuest(host, staged, name !== guest, stream)
+    return ok(staged)
+  })
+}
+
+/** Gives the staged guest its final name, after moving the stopped original aside. */
+function swap({guest, host}: PluginGuest, staged: string, name: string, replaces: boolean): Async<void> {
+  const swapped = host.uninterrupted((lasting) =>
+    safeTry(async function* () {
+      if (replaces) yield* lasting.rename(guest, replacedName(guest, staged))
+      else if ((yield* lasting.guests()).includes(name)) return err(nameTaken(name))
+      return lasting.rename(staged, name)
+    }),
+  )
+  return swapped.mapErr((failed) => (replaces ? unfinished(failed, guest, staged) : failed))
+}
+
+function unfinished(failed: RestoreFailure, guest: string, staged: string): RestoreFailure {
+  const hint = `The previous guest is kept as ${guest} or ${replacedName(guest, staged)}. To continue, run the same command again`
+  return {...failed, hint, isPartial: true}
+}
+
+/** Gives up a restore that was interrupted before it replaced anything. */
+async function abandon({guest, host}: PluginGuest, start: boolean): Promise<RestoreFailure> {
+  const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
+  for (const leftover of leftovers) await host.delete(leftover)
+  const started = start ? await host.power(guest, 'start') : ok()
+  const state = started.isOk() ? 'is unchanged' : `could not be started again: ${started.error.message}`
+  return {
+    ...failure('refused', `the restore was interrupted before it replaced ${guest}, which ${state}`),
+    isPartial: false,
+  }
+}
+
+function resultOf({guest, service}: PluginGuest, {backup}: RestoreRequest, name: string, isRunning: boolean): Restored {
+  const state = [isRunning ? 'running' : 'stopped', ...(name === guest ? [] : ['without a network'])].join(', ')
+  const details = {service, backup: backup.id, time: new Date(backup.time).toISOString(), guest: name}
+  return {...details, summary: `${name} restored from ${shortBackupId(backup.id)}, ${state}`}
+}
+
+/** Deletes the guest that a restore in place has replaced, unless it has a component that the backup lacks. Never fails. */
+function dropReplaced(
+  {guest, host}: PluginGuest,
+  {backup, inPlace}: RestoreRequest,
+  staged: string,
+  restored: Restored,
+): Async<Restored> {
+  const replaced = replacedName(guest, staged)
+  const saved = new Set(backup.components?.flatMap(({leftOut, name}) => (leftOut === undefined ? name : [])))
+  const kept = (reason: string): Restored => ({
+    ...restored,
+    warnings: [`the previous guest is kept as ${replaced}, because ${reason}`],
+  })
+  return safeTry(async function* () {
+    if (!inPlace || !(yield* host.guests()).includes(replaced)) return ok(restored)
+    const unsaved = (yield* host.components(replaced)).filter(({name}) => !saved.has(name)).map(({name}) => name)
+    if (unsaved.length > 0) return ok(kept(`the backup does not contain ${unsaved.join(', ')}`))
+    return host.delete(replaced).map(() => restored)
+  }).orElse(({message}) => ok(kept(`it could not be deleted: ${message}`)))
+}

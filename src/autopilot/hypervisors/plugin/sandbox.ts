@@ -1,0 +1,55 @@
+import {createHash} from 'node:crypto'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {failAsync} from '../../../domain/failure.js'
+import type {Sandbox, TestGuest} from '../../catalog/restorer.js'
+import {notTestable} from '../../catalog/test-outcome.js'
+import {TEMPORARY_GUEST} from '../../programs/plugin.js'
+import {tarOf} from '../../sources/unpack.js'
+import {FEATURES, type PluginHost} from './host.js'
+import {importGuest} from './transfer.js'
+
+const TEST_GUEST = new RegExp(String.raw`^${TEMPORARY_GUEST.test}(\d{8}-\d{6}-[0-9a-z]{4})-[0-9a-f]{8}$`)
+const NO_PROGRAMS = 'a plugin cannot run programs in it'
+
+/** Returns eight hex digits that stand for a text in the name of a guest. Hypervisors limit the length of names. */
+export function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 8)
+}
+
+/** Runs restore tests with the plugin's `test_boot`. */
+export function pluginSandbox(host: PluginHost, service: string): Sandbox {
+  const {name, options} = host.plugin
+  return {
+    scope: `plugin:${name}:${shortHash(JSON.stringify(options))}`,
+    form: 'stream',
+    list: (isSelected) =>
+      host.guests().map((guests) =>
+        guests.flatMap((guest) => {
+          const run = TEST_GUEST.exec(guest)?.[1]
+          return run !== undefined && isSelected(run) ? testGuest(host, guest) : []
+        }),
+      ),
+    prepare: () =>
+      host.require(FEATURES['restore-test'], 'test restores').map(() => ({failedUnits: [], silent: NO_PROGRAMS})),
+    restore: (run, {backup, open}) =>
+      safeTry(async function* () {
+        const guest = `${TEMPORARY_GUEST.test}${run}-${shortHash(service)}`
+        const stream = yield* tarOf(yield* open(), backup.id).mapErr(notTestable)
+        yield* importGuest(host, guest, true, stream)
+        return ok(testGuest(host, guest))
+      }),
+  }
+}
+
+/** Isolating, starting and watching are one action, so that a plugin that ignores a flag cannot boot the guest with its network. */
+function testGuest(host: PluginHost, guest: string): TestGuest {
+  return {
+    name: guest,
+    label: guest,
+    isolate: () => okAsync(),
+    start: () => okAsync(),
+    watch: () => host.call('test_boot', {guest}).map(({booted}) => booted),
+    execute: () => failAsync('not-supported', NO_PROGRAMS),
+    delete: () => host.delete(guest),
+  }
+}

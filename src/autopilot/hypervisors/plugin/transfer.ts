@@ -1,0 +1,153 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {sinkFailure, withCleanup, type Async, type Sink, type Stream} from '../../catalog/payload.js'
+import type {Component} from '../../settings/component.js'
+import {ProgramTimeout} from '../../programs/ending.js'
+import type {Programs, Running} from '../../programs/program.js'
+import {metered} from '../../programs/progress.js'
+import type {Chunks} from '../../programs/streams.js'
+import {isReplicaAtFault, tryFiles} from '../../sources/unpack.js'
+import {ArchiveCheck} from './archive-check.js'
+import {PluginHost} from './host.js'
+
+// Plugins get the path of a named pipe, which any program can open. The extra descriptors of a child process are sockets, which
+// cannot be opened as /dev/fd/3. A relay process serves our end, because Node would block a thread of its pool on each pipe.
+
+/** Copies the pipe to stdout. It holds a writing end until stdin closes, so that the plugin may open the pipe any number of times. */
+const READ_RELAY = 'exec 3<>"$0" 4<"$0" || exit; cat <&4 3>&- & read -r _; exec 3>&-; wait $!'
+/** Copies stdin to the pipe. */
+const WRITE_RELAY = 'exec cat >"$0"'
+
+interface Channel {
+  readonly pipe: string
+  readonly relay: Running
+  /** Its plugin is killed by `cancel`. */
+  readonly host: PluginHost
+  cancel(): void
+}
+
+/**
+ * Passes the tar archive of a guest to a sink, and returns the plugin's warnings. Fails with `check-failed` unless the archive is
+ * complete and contains every component that is not left out.
+ */
+export function exportGuest(
+  host: PluginHost,
+  guest: string,
+  components: readonly Component[],
+  sink: Sink,
+): Async<readonly string[]> {
+  return withChannel(host, READ_RELAY, async ({cancel, host: cancellable, pipe, relay}) => {
+    const {stdin, stdout} = relay.process
+    // Node discards the unread output of a program that exits, unless there is a listener.
+    stdout.on('readable', () => {})
+    const archive = new ArchiveCheck(components)
+    let isConsumed = false
+    async function* bytes(): Chunks {
+      for await (const chunk of stdout as Chunks) {
+        archive.update(chunk)
+        yield chunk
+      }
+
+      isConsumed = true
+    }
+
+    let stall: ProgramTimeout | undefined
+    const exporting = Promise.resolve(cancellable.call('export', {guest, pipe}, () => archive.bytes)).then((answer) => {
+      stdin.end()
+      if (answer.isErr()) relay.stop()
+      // A process that has escaped from the plugin could hold the pipe forever.
+      else stall = new ProgramTimeout(relay.process, host.plugin.timeoutMs, () => archive.bytes)
+      return answer
+    })
+    const stored = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(bytes()))
+    const wasRunning = !stdin.writableEnded
+    if (!isConsumed) {
+      cancel()
+      stdout.destroy()
+    }
+
+    const [answer, {code}] = await Promise.all([exporting, relay.ended])
+    stall?.clear()
+    // The failure of a plugin that was killed here says nothing.
+    if (answer.isErr() && (isConsumed || !wasRunning)) return err(answer.error)
+    if (!isConsumed)
+      return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
+
+    const defect = code === 0 ? archive.defect : 'the pipe was not closed'
+    if (defect !== undefined)
+      return fail('check-failed', `plugin ${host.plugin.name} exported an unusable archive of ${guest}: ${defect}`)
+    return stored.andThen(() => answer.map(({warnings = []}) => warnings))
+  })
+}
+
+/**
+ * Creates a stopped guest from a backup. It succeeds only if the replica was intact to its end, and the plugin has read all of it.
+ * After a failure, the incomplete guest is deleted. Fails with `check-failed` if the replica is damaged.
+ * @param clone true if the guest must get a new identity and no network, because its original may be running
+ */
+export function importGuest(host: PluginHost, guest: string, clone: boolean, stream: Stream): Async<void> {
+  const imported = withChannel(host, WRITE_RELAY, async ({cancel, host: cancellable, pipe, relay}) => {
+    const {stdin, stdout} = relay.process
+    stdout.resume()
+    let sentBytes = 0
+    let isCutOff = false
+    const importing = withCleanup(
+      cancellable.call('import', {guest, clone, pipe}, () => sentBytes),
+      // The relay would wait forever for a plugin that has not opened the pipe.
+      async () => relay.stop(),
+    )
+    const read = await stream.read(async (chunks) => {
+      for await (const chunk of chunks) {
+        // Waiting for each write lets the destination reuse its memory.
+        const error = await new Promise<Error | null | undefined>((done) => stdin.write(chunk, done))
+        isCutOff = error instanceof Error
+        if (error) throw error
+        sentBytes += chunk.length
+      }
+    })
+    // The plugin sees the end of the data only once the replica is known to be intact.
+    stdin.end()
+    if (read.isErr() && !isCutOff) cancel()
+    const answer = await importing
+    if (read.isErr() && (!isCutOff || isReplicaAtFault(read.error))) return err(read.error)
+    if (answer.isErr()) return err(answer.error)
+    const {bytes} = answer.value
+    return host.confirm(!isCutOff && bytes === sentBytes, 'import', `it has read only ${bytes} bytes of the backup`)
+  })
+  return imported
+    .andThen(() => host.guests())
+    .andThen((guests) => host.confirm(guests.includes(guest), 'import', `${guest} does not exist`))
+    .orElse((failed) => {
+      const deleted = host.uninterrupted((lasting) => lasting.delete(guest))
+      return deleted.orElse(() => ok()).andThen(() => err(failed))
+    })
+}
+
+/** Creates a named pipe in a private folder, and starts its relay. Removes both afterwards. */
+function withChannel<T>(
+  {plugin, programs}: PluginHost,
+  script: string,
+  use: (channel: Channel) => Promise<Result<T, Failure>>,
+): Async<T> {
+  const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
+    const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
+    // `cat` would outlive a shell that was terminated.
+    relay.process.once('exit', (code) => code !== 0 && relay.stop())
+    const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})
+    relay.stop()
+    await relay.ended
+    return result
+  }
+
+  return tryFiles('create a pipe', () => fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-pipe-'))).andThen((folder) => {
+    const pipe = path.join(folder, 'data')
+    const transfer = safeTry(async function* () {
+      yield* await programs.run({command: 'mkfifo', args: ['-m', '600', pipe]})
+      return programs.cancellable((cancellable, cancel) => connect(pipe, cancellable, cancel))
+    })
+    return withCleanup(transfer, () => fs.promises.rm(folder, {recursive: true, force: true}))
+  })
+}

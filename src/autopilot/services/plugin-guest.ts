@@ -1,0 +1,43 @@
+import {defined} from '../../domain/defined.js'
+import {optional} from '../../domain/described.js'
+import type {GuestCheck} from '../checks/guest.js'
+import {findGuestProblem, pluginHypervisor, pluginLimitations} from '../hypervisors/plugin/hypervisor.js'
+import {hostName, text} from '../settings/fields.js'
+import {fromHypervisor, type Fields, type ServiceKind} from './kind.js'
+import {plugin} from './plugin.js'
+
+const {exclude: _exclude, volatile: _volatile, ...pluginSettings} = plugin.settings
+
+/** A guest of a hypervisor that a plugin controls. */
+export const pluginGuest: ServiceKind = {
+  type: 'plugin-guest',
+  description:
+    'A VM or container that a hypervisor plugin backs up, restores and controls. The built-in health check tests that the guest is running.',
+  settings: {
+    ...pluginSettings,
+    guest: optional(text, 'Name of the guest on its hypervisor. Default: the name of the service.'),
+    runs_on: optional(
+      hostName,
+      'Name or address of the host on which the guest of a hypervisor plugin runs, for `status --lost`. Default: this machine.',
+    ),
+  },
+  withoutFiles: 'pass it to the plugin in options',
+  read: ({guest, name, runs_on: runsOn}) => ({
+    guest: String(guest ?? name),
+    ...defined({runsOn: runsOn as string | undefined}),
+  }),
+  missing({update}) {
+    // Without an address, the update would be installed on this machine.
+    const {host, strategy} = Object(update) as Fields
+    return update === undefined || host !== undefined || strategy === 'plugin'
+      ? []
+      : [{path: ['update', 'host'], remedy: 'add the SSH address of the guest, e.g. root@nas'}]
+  },
+  checks({guest = '', plugin: own, runsOn = 'localhost'}) {
+    const findProblem: GuestCheck['findProblem'] = ({programs}, signal) =>
+      findGuestProblem(own!, guest, programs, signal)
+    return [{type: 'guest', guest, server: runsOn, findProblem} satisfies GuestCheck]
+  },
+  limitations: pluginLimitations,
+  ...fromHypervisor(pluginHypervisor),
+}

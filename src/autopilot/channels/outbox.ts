@@ -6,7 +6,7 @@ import {
   type NotificationEvent,
   type Topic,
 } from '../settings/notification.js'
-import {monitored} from '../settings/monitored.js'
+import {monitored, serviceInName} from '../settings/monitored.js'
 import {withConfigFile} from '../settings/suggested-commands.js'
 import type {Channel} from '../settings/settings.js'
 import type {Result} from 'neverthrow'
@@ -194,10 +194,9 @@ export class Outbox {
 
   /** True for the health of a service that was removed from the autopilot file. */
   private isForgotten({key, name}: Subject): boolean {
-    const [service = '', more] = name.split(' ')
-    const isService = more === undefined || name === monitored('external', service).name
+    const service = serviceInName(name)
     const {services} = this.autopilot.settings.monitoring
-    return key.startsWith('health ') && isService && !services.some((one) => one.name === service)
+    return key.startsWith('health ') && service !== undefined && !services.some((one) => one.name === service)
   }
 
   /**

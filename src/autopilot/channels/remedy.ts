@@ -1,4 +1,4 @@
-import {monitored} from '../settings/monitored.js'
+import {monitored, serviceInName} from '../settings/monitored.js'
 import type {Topic} from '../settings/notification.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 
@@ -7,9 +7,8 @@ const COMMANDS: Readonly<Record<Topic, (name: string) => string>> = {
   channel: (name) => `autopilot notify ${shellWord(name.slice(name.indexOf(' ') + 1))}`,
   finding: () => 'doctor',
   health: (name) => {
-    const [service = '', more] = name.split(' ')
-    // Only names of services have no blanks.
-    if (more === undefined || name === monitored('external', service).name) return `autopilot check ${service}`
+    const service = serviceInName(name)
+    if (service !== undefined) return `autopilot check ${service}`
     if (name === monitored('heartbeat').name) return 'autopilot validate'
     return name === monitored('internet').name ? 'autopilot check' : 'doctor'
   },

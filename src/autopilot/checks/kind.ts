@@ -15,6 +15,14 @@ export interface InsideCheck {
   readonly script: string
 }
 
+/** The state of something that can fail while its service still works, such as a disk. */
+export interface ComponentResult {
+  readonly name: string
+  readonly problem?: Problem
+  /** True if there is no new result, so that the previous state stays. */
+  readonly isPending?: boolean
+}
+
 /** What a check can use of the service that it belongs to. */
 export interface CheckedService {
   readonly name: string
@@ -62,6 +70,8 @@ export interface CheckKind {
   targetOf(check: HealthCheck): string | undefined
   /** Runs the check. */
   find(check: HealthCheck, means: CheckMeans): Promise<Problem>
+  /** Checks the components of the target, each of which gets its own alerts. Returns undefined if they cannot be judged now. */
+  components?(check: HealthCheck, programs: Programs): Promise<readonly ComponentResult[] | undefined>
   /** Converts the check into one that works inside a guest without a network. Absent if that is impossible. */
   inside?(check: HealthCheck): InsideCheck
 }

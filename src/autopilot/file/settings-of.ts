@@ -29,6 +29,7 @@ import {backupOf, copiesOf, syncCommands, uselessKeys} from './backups-of.js'
 import {withLongForm, type LongForm} from './hypervisor.js'
 import {esxiHostOf, esxiVmOf} from './esxi.js'
 import {guestServices, knownOf, leftOut, serviceFor} from './guests-of.js'
+import {platformOf} from './platforms.js'
 import {pluginOf} from './plugins.js'
 import type {
   RawAutopilot,
@@ -84,7 +85,11 @@ export function autopilotSettings(
   ]
   const enabled = services
     .filter((one) => one.enabled !== false)
-    .map((service) => ({...serviceOf(service, raw.backup, reading), ...knownOf(service.name, guests.unlisted)}))
+    .map((service) => ({
+      ...serviceOf(service, raw.backup, reading),
+      ...knownOf(service.name, guests.unlisted),
+      ...defined({platform: platformOf(service, services)}),
+    }))
   const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
   const backup = backupOf(raw.backup ?? {}, reading)
   return {
@@ -239,7 +244,11 @@ function monitoringOf(
   const timeoutMs = msOf(raw.timeout, DEFAULT_TIMEOUT_MS)
   const enabled = services
     .filter((service) => service.enabled !== false)
-    .map((service) => checksOf(service, timeoutMs, reading))
+    .map((service) => {
+      const checks = checksOf(service, timeoutMs, reading)
+      const server = platformOf(service, services)?.server
+      return server === undefined ? checks : {...checks, dependsOn: [...new Set([server, ...checks.dependsOn])]}
+    })
   const checked = new Set(enabled.filter((service) => isChecked(service)).map(({name}) => name))
   // Dependencies on services without checks are ignored, because their state is unknown.
   const unknown = new Set(services.map(({name}) => name).filter((name) => !checked.has(name)))

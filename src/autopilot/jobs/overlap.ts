@@ -1,5 +1,6 @@
 import {isWithin} from '../programs/paths.js'
 import {addressOf} from '../programs/program.js'
+import {canonicalPath} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
 /** Returns the other services that share files with this one. Only the paths in the config file are compared. */
@@ -14,6 +15,8 @@ function overlap(first: ServiceSettings, second: ServiceSettings): boolean {
   return foldersOf(first).some((a) => foldersOf(second).some((b) => isWithin(a, b) || isWithin(b, a)))
 }
 
-function foldersOf({compose, paths, restorePaths = []}: ServiceSettings): readonly string[] {
-  return [...paths, ...restorePaths, ...(compose === undefined ? [] : [compose])]
+function foldersOf(service: ServiceSettings): readonly string[] {
+  const {compose, paths, restorePaths = []} = service
+  const folders = [...paths, ...restorePaths, ...(compose === undefined ? [] : [compose])]
+  return folders.map((folder) => canonicalPath(service, folder))
 }

@@ -1,6 +1,6 @@
 import {isChecked} from '../settings/health-check.js'
 import type {Health} from '../settings/health.js'
-import {CLUSTER, monitored} from '../settings/monitored.js'
+import {CLUSTER, monitored, serviceOf} from '../settings/monitored.js'
 import type {MonitoringSettings} from '../settings/settings.js'
 
 /** A result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
@@ -24,6 +24,7 @@ export function currentHealth(
 
   const current = [...all.values()].flatMap((health): Health[] => {
     const {checkedAt, key, kind, name, state} = health
+    if (kind === 'component' && !checked.has(serviceOf(health)!)) return []
     if (state !== 'up') return [health]
     const unknown = {kind, key, name, checkedAt, since: checkedAt, state: 'unknown', count: 0} as const
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
@@ -40,5 +41,14 @@ export function currentHealth(
     if (isRecent(health)) return [health]
     return checked.has(name) ? [unknown] : []
   })
-  return new Map(current.map((health) => [health.name, health]))
+  return new Map(current.map((health) => [health.name, withComponentProblems(health, current)]))
+}
+
+/** A service with a failed component still works, but its status must not be `ok`. */
+function withComponentProblems(health: Health, all: readonly Health[]): Health {
+  if (health.kind !== 'service' || health.problem !== undefined) return health
+  const problems = all
+    .filter((other) => other.kind === 'component' && serviceOf(other) === health.key && other.state !== 'maintenance')
+    .flatMap(({problem}) => problem ?? [])
+  return problems.length === 0 ? health : {...health, problem: problems.join('; ')}
 }

@@ -1,6 +1,6 @@
 import type {Health, HealthState} from '../settings/health.js'
 import {defined} from '../../domain/defined.js'
-import {isOfService, SPACE} from '../settings/monitored.js'
+import {serviceOf, SPACE} from '../settings/monitored.js'
 import type {ServiceChecks} from '../settings/settings.js'
 
 export interface HealthRow {
@@ -41,7 +41,7 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
 /** Returns the results of these services, and of everything that caused their failures. */
 export function resultsAbout(services: readonly ServiceChecks[], checked: readonly Health[]): Health[] {
   const names = new Set(services.map(({name}) => name))
-  const about = checked.filter((one) => isOfService(one) && names.has(one.key))
+  const about = checked.filter((result) => names.has(serviceOf(result) ?? ''))
   const causes = new Set(about.map(({cause}) => cause?.name))
   return checked.filter((one) => about.includes(one) || causes.has(one.name))
 }

@@ -10,7 +10,7 @@ import {
   type HealthRules,
   type Observation,
 } from '../settings/health.js'
-import {CLUSTER, isOfService, monitored, type Monitored, type MonitoredKind} from '../settings/monitored.js'
+import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../settings/monitored.js'
 import type {NotificationEvent} from '../settings/notification.js'
 import {isInCluster, primaryTarget} from '../settings/target.js'
 import {isNameUnknown} from '../settings/known-guest.js'
@@ -22,6 +22,7 @@ import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
 import {API, clusterObservations, isGone} from './cluster-observations.js'
+import {hasComponents, observeComponents} from './components.js'
 import {LateResults} from './late-results.js'
 import type {Autopilot} from '../autopilot.js'
 import {Checker} from '../checks/checker.js'
@@ -58,6 +59,7 @@ interface Surroundings {
 export class Monitor {
   private readonly results = new LateResults<Observation>()
   private readonly outside = new LateResults<Observation>()
+  private readonly components = new LateResults<Observation[]>()
   private readonly uplink: Memory<string | undefined>
   private readonly cluster: Memory<Result<ClusterFacts, Failure>>
 
@@ -127,9 +129,12 @@ export class Monitor {
     const fresh = [...checked.values()].filter((one) => !isOlder(one.checkedAt, recorded.get(one.name), timing.now()))
     records.add(fresh, timing.now(), {mayWait})
     const outbox = this.autopilot.part(Outbox)
-    for (const {event, name, since, text} of changes)
+    for (const {event, name, since, text} of changes) {
+      const isComponentDown = event === DOWN && checked.get(name)?.kind === 'component'
       if (fresh.some((one) => one.name === name) && recorded.get(name)?.state !== checked.get(name)?.state)
-        outbox.queue(event, name, text, {since})
+        outbox.queue(event, name, text, {since, ...(isComponentDown && {title: 'needs attention'})})
+    }
+
     // A run may have reported what was away only between two checks.
     const open = new Set(state.messages.open('health').map(({name}) => name))
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
@@ -194,6 +199,10 @@ export class Monitor {
     const isDue = (one: Monitored): boolean => only?.has(one.name) ?? true
     const due = services.filter((service) => isChecked(service) && isDue(monitored('service', service.name)))
     const outside = services.filter(({external, name}) => external !== undefined && isDue(monitored('external', name)))
+    const components = [...(only?.values() ?? [])].filter(({kind}) => kind === 'component')
+    const composite = services
+      .filter((service) => hasComponents(service))
+      .filter(({name}) => only === undefined || components.some((component) => isAbout(component, name)))
     const usesInternet =
       only?.has(UPLINK.name) === true ||
       outside.length > 0 ||
@@ -212,6 +221,9 @@ export class Monitor {
     const observed = [
       ...(await this.results.of(due, (service) => this.service(service, around), patienceMs)),
       ...(await this.outside.of(outside, (service) => this.external(service, around), patienceMs)),
+      ...(
+        await this.components.of(composite, (service) => observeComponents(this.autopilot, service), patienceMs)
+      ).flat(),
     ]
     // A failure that depends on the internet connection may mean that it was lost after it was checked.
     const isSuspicious =
@@ -347,7 +359,7 @@ type Chosen = ReadonlyMap<string, Monitored>
 
 const byName = (chosen: readonly Monitored[]): Chosen => new Map(chosen.map((one) => [one.name, one]))
 
-const isAbout = (one: Monitored, service: string): boolean => isOfService(one) && one.key === service
+const isAbout = (one: Monitored, service: string): boolean => serviceOf(one) === service
 
 /** Caches a result that several checks need. */
 class Memory<T> {

@@ -14,6 +14,7 @@ import {isInCluster, PRIMARY} from '../settings/target.js'
 import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, unsavedGuests} from './guests.js'
+import {kindOf} from '../services/list.js'
 import {surveyHost} from './hosts.js'
 import {recoveredHost} from './ownership.js'
 import {cameWithGuest, earlierRestore, hasSameCutoff} from './records.js'
@@ -144,8 +145,8 @@ async function chooseFor(
 }
 
 function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'>): PlannedService {
-  const {name, type} = service
-  const kind = isInCluster(service) ? 'guest' : type === 'host' ? 'system' : 'files'
+  const {name} = service
+  const kind = isInCluster(service) ? 'guest' : kindOf(service).isSystem ? 'system' : 'files'
   return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
 }
 
@@ -192,7 +193,7 @@ async function planFiles(
   const {autopilot, bundle, isRehearsal} = planning
   const {drivers, settings, state, timing} = autopilot
   const {name} = service
-  if (service.type === 'host') return {name, kind: 'system', action: 'restore', backup}
+  if (kindOf(service).isSystem) return {name, kind: 'system', action: 'restore', backup}
   const hint =
     planning.request.before === undefined
       ? `To restore it anyway: ${restoreCommand(name, backup.id)}`

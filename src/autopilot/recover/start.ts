@@ -42,8 +42,9 @@ export function startService(work: ServiceWork): Async<StepResult> {
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
   const needed = new Set(dependsOn(settings, planned.name))
+  // System files are only restored to a folder, so no service needs them to start.
   const missing = plan.services.find(
-    ({name}) => needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
+    ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
   )
   if (missing === undefined) return ok()
   return fail('refused', `not started, because its dependency ${missing.name} is not back`, {

@@ -239,12 +239,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         // A step that has begun is not repeated from its start.
         const isMissed = this.canRepeat && isAway(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
-        state.endStep(
-          run,
-          name,
-          outcome,
-          defined({...progress, kind, message, hint, reason: details?.['reason'], node: details?.['node']}),
-        )
+        const {dependency, node, reason} = details ?? {}
+        state.endStep(run, name, outcome, defined({...progress, kind, message, hint, reason, node, dependency}))
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
       }
 
@@ -293,9 +289,10 @@ function missedIn(steps: readonly Step[]): Step[] {
   return steps.filter(({outcome}) => outcome === 'missed')
 }
 
-/** Returns what was away when a step was missed, if the monitoring reports that as well: the whole cluster, its quorum, or the node of a guest. */
+/** Returns what was away when a step was missed, if the monitoring reports that as well: the whole cluster, its quorum, the node of a guest, or a dependency. */
 function awayOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'text'> | undefined {
-  const {kind, message, node, reason} = result
+  const {dependency, kind, message, node, reason} = result
+  if (typeof dependency === 'string') return {event: 'service_down', name: dependency, text: String(message)}
   if (reason === 'not-connected' || reason === 'lost')
     return {event: 'service_down', name: monitored('api').name, text: silenceOf(String(message))}
   if (kind === 'no-quorum')

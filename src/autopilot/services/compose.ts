@@ -34,12 +34,17 @@ export const compose: ServiceKind = {
       z.string().check(z.regex(/^[A-Za-z\d][\w.-]*$/)),
       'Name of a Docker container that was started with `docker run`. Use `container` instead of `compose`.',
     ),
+    exclude_mounts: optional(
+      z.array(path),
+      'Bind mounts of a `docker` service that are not backed up, such as a media library, by their paths on the host. Unlike with `exclude`, other mounts inside these folders are still backed up.',
+    ),
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
   read: (fields) => {
     const {compose: place, container, project} = fields as Readonly<Record<string, string | undefined>>
     // tar would restore files elsewhere if their paths contained `..`.
-    return defined({compose: place && posix.resolve(place), container, project})
+    const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
+    return defined({compose: place && posix.resolve(place), container, project, excludedMounts})
   },
   missing: ({compose: place, container}) =>
     place === undefined && container === undefined
@@ -58,7 +63,7 @@ export const compose: ServiceKind = {
   ...fromFiles({
     paths: async (service, programs) =>
       new ResultAsync(readApplication(service, programs))
-        .andThen((application) => applicationPaths(application, service.exclude, programs))
+        .andThen((application) => applicationPaths(application, service, programs))
         .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
     async warnings(service, programs) {
       const unreadable = (await readApplication(service, programs)).unwrapOr(undefined)?.unreadable
@@ -69,11 +74,12 @@ export const compose: ServiceKind = {
     },
     allowsDirectRead: true,
     hookFolder: ({compose: place}) => place,
-    ...dockerRestore,
+    ...dockerRestore(),
   }),
 }
 
-function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
+/** Returns the service that `init` proposes for an application. */
+export function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
   if ('compose' in identity) return {name, settings: identity}
   const isStopped = containers.every(({status}) => status === 'exited' || status === 'created')
   const isStateless = !containers.some((container) => hasData(container))

@@ -7,6 +7,7 @@ import type {Async} from '../catalog/payload.js'
 import type {Source} from '../catalog/source.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {Limitation} from '../settings/limitation.js'
+import type {StorageLayout} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {ProgramUpdate, Updater} from '../settings/update.js'
 import {fileSource} from '../sources/files.js'
@@ -32,6 +33,10 @@ export interface Finder {
 /** A service that was found on a host. */
 export interface Found {
   readonly name: string
+  /** Default: the type of the kind whose finder has found the service. */
+  readonly type?: string
+  /** What the user should know about the proposed settings. */
+  readonly note?: string
   /** The key that stores this name if the service is named differently in the config file. */
   readonly nameSetting?: string
   /** The settings that identify the service on its host. */
@@ -57,6 +62,18 @@ export interface ServiceKind {
   /** Returns the health checks of services that have none in the config file, without their time limits. */
   checks?(service: Partial<ServiceSettings>): readonly (Fields & {readonly type: string})[]
   readonly finder?: Finder
+  /** Set if the service describes the NAS system of its host. All other services on that host depend on it. */
+  readonly platform?: {
+    readonly storage: StorageLayout
+    /** Returns how the services of another kind work on this system. */
+    adapt(kind: ServiceKind): ServiceKind
+  }
+  /** True if the backup holds the operating system of a host. A recovery restores it to a folder, and applies nothing. */
+  readonly isSystem?: true
+  /** Returns lines for the recovery kit: what is needed to rebuild the host before any backup can be read. */
+  kitNotes?(service: ServiceSettings, programs: Programs): Async<readonly string[]>
+  /** Fails if the host cannot run services now. Updates call it before they change anything. */
+  checkHost?(service: ServiceSettings, autopilot: Autopilot): Async<unknown>
   /** Returns the driver that backs up and restores a service of this kind. */
   source(service: ServiceSettings, autopilot: Autopilot): Source
   /** Asks the host what it cannot do for a service, for `validate --online`. Fails if the host cannot be asked. */

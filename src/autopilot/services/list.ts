@@ -25,6 +25,8 @@ export const SERVICES: readonly ServiceKind[] = [
   pluginGuest,
 ]
 
-export function kindOf({type}: Pick<ServiceSettings, 'type'>): ServiceKind {
-  return [...SERVICES, clusterExport].find((kind) => kind.type === type)!
+/** Returns the kind of a service, adapted to the NAS system on which it runs. */
+export function kindOf({platform, type}: Pick<ServiceSettings, 'platform' | 'type'>): ServiceKind {
+  const kind = [...SERVICES, clusterExport].find((candidate) => candidate.type === type)!
+  return platform === undefined ? kind : kindOf({type: platform.type}).platform!.adapt(kind)
 }

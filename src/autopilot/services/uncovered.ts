@@ -59,21 +59,26 @@ function uncoveredOn(
 ): Async<Candidate[]> {
   return safeTry(async function* () {
     const covered = yield* coveredBy(services, programs)
+    const platform = services.find((service) => service.platform !== undefined)?.platform
+    const canonical = (path: string): string => platform?.canonicalPath(path) ?? path
     const applications = yield* discoverApplications(host, programs)
     const names = trimmedLines(yield* await runDocker('docker volume ls --quiet', [], host, programs))
     const volumes = yield* await inspectVolumes(names, host, programs)
 
     const ofContainers = applications
       .filter(({containers}) => !containers.some(({id}) => covered.containers.has(id)))
-      .map(({containers, name, settings}) => ({
-        title: 'container' in settings ? `container ${name}` : `Compose project ${name}`,
-        name,
-        settings: {type: 'docker', ...settings},
-        paths: containers
-          .flatMap(({mounts}) => mounts)
-          .filter(({isReadOnly, type}) => !isReadOnly && type !== 'tmpfs')
-          .map((mount) => volumes.find((volume) => volume.name === mount.volume)?.path ?? mount.source),
-      }))
+      .map(({containers, name, settings}) => {
+        const mounts = containers.flatMap((container) => container.mounts)
+        const shared = platform?.sharedMounts(name, mounts) ?? []
+        return {
+          title: 'container' in settings ? `container ${name}` : `Compose project ${name}`,
+          name,
+          settings: {type: 'docker', ...settings, ...(shared.length > 0 && {exclude_mounts: shared})},
+          paths: mounts
+            .filter(({isReadOnly, type}) => !isReadOnly && type !== 'tmpfs')
+            .map((mount) => volumes.find((volume) => volume.name === mount.volume)?.path ?? mount.source),
+        }
+      })
     const claimed = new Set(ofContainers.flatMap(({paths}) => paths))
     const ofVolumes = volumes
       .filter(({name, path}) => !claimed.has(path) && !THROWAWAY_VOLUME.test(name))
@@ -87,7 +92,12 @@ function uncoveredOn(
     const candidates = [...ofContainers, ...ofVolumes]
     const unsaved = candidates
       .flatMap(({paths}) => paths)
-      .filter((path) => path !== '' && !isSystemPath(path) && !covered.paths.some((root) => isWithin(path, root)))
+      .filter(
+        (path) =>
+          path !== '' &&
+          !isSystemPath(path) &&
+          !covered.paths.some((root) => isWithin(canonical(path), canonical(root))),
+      )
     const withData = yield* query(WITH_DATA, ['sh', ...new Set(unsaved)], host, programs)
     return ok(candidates.filter(({paths}) => paths.some((path) => withData.includes(path))))
   })
@@ -106,11 +116,13 @@ function coveredBy(
       if (read.isErr() && read.error.kind === 'not-found') continue
       const application = yield* read
       containers.push(...application.containers)
+      // A file manager may mount everything. Leaving that mount out says nothing about the data of other applications.
+      const sources = application.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
+      paths.push(...sources.filter((source) => service.excludedMounts?.includes(source) !== true))
       paths.push(...(yield* await readVolumes(application, programs)).map(({path}) => path))
       if (application.project !== undefined) paths.push(application.project.folder)
     }
 
-    paths.push(...containers.flatMap(({mounts}) => mounts.map(({source}) => source)))
     return ok({
       containers: new Set(containers.map(({id}) => id)),
       paths: paths.filter((path) => path !== '' && !isSystemPath(path)),

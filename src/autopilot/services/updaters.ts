@@ -1,4 +1,4 @@
-import {ok, type Result} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -19,6 +19,8 @@ export class Updaters {
       })
     }
 
+    const checked = await kindOf(service).checkHost?.(service, this.autopilot)
+    if (checked?.isErr() === true) return err(checked.error)
     const {programs, signal, timing} = this.autopilot
     if (update.strategy === 'compose') return ok(new ComposeUpdates(service, programs, timing))
     return (

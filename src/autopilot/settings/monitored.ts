@@ -2,6 +2,7 @@
 const NAMES = {
   service: (key: string) => key,
   external: (service: string) => `${service} (external URL)`,
+  component: (key: string) => `${key.replace('/', ' (')})`,
   internet: () => 'internet connection',
   api: () => 'Proxmox VE API',
   quorum: () => 'cluster quorum',
@@ -19,7 +20,7 @@ export type MonitoredKind = keyof typeof NAMES
 /** Something that is monitored. It is recorded by kind and key; its name is for people. */
 export interface Monitored {
   readonly kind: MonitoredKind
-  /** Name of the service, node or shared storage; `pve1/local` for the storage of a node; path of the folder or file; empty if there is only one of the kind. */
+  /** Name of the service, node or shared storage; `pve1/local` for the storage of a node; `nas/disk1` for a component; path of the folder or file; empty if there is only one of the kind. */
   readonly key: string
   readonly name: string
 }
@@ -42,3 +43,13 @@ export function silenceOf(message: string): string {
 
 /** True for a service and its external URL. The key of both is the name of the service. */
 export const isOfService = ({kind}: Monitored): boolean => kind === 'service' || kind === 'external'
+
+/** Returns the name of the service that is meant, or whose external URL or component is meant. */
+export function serviceOf({key, kind}: Monitored): string | undefined {
+  return kind === 'service' || kind === 'external' || kind === 'component' ? key.split('/')[0] : undefined
+}
+
+/** Like `serviceOf`, for the `name` of something that is monitored. */
+export function serviceInName(name: string): string | undefined {
+  return /^(\S+)(?: \(.*\))?$/.exec(name)?.[1]
+}

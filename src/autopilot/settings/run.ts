@@ -10,6 +10,7 @@ const UNDECIDED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unk
 
 const AWAY: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
 const AWAY_REASONS: ReadonlySet<unknown> = new Set([
+  'dependency-down',
   'folder-away',
   'restore-open',
   'storage-inactive',
@@ -19,6 +20,11 @@ const AWAY_REASONS: ReadonlySet<unknown> = new Set([
 /** True if something failed only because a cluster, a host or a storage was unreachable or disconnected. */
 export function isAway({details, kind}: Failure): boolean {
   return AWAY.has(kind) || AWAY_REASONS.has(details?.['reason'])
+}
+
+/** Marks a failure as caused by another service. The step is retried later, and the alert about that service is the only one. */
+export function causedBy(dependency: string, failed: Failure): Failure {
+  return {...failed, details: {...failed.details, reason: 'dependency-down', dependency}}
 }
 
 export function outcomeOf(kind: FailureKind): Outcome {

@@ -11,6 +11,7 @@ import type {HealthCheck} from './health-check.js'
 import type {MaintenanceWindow} from './health.js'
 import type {ListedService, SelectedGuest} from './known-guest.js'
 import type {Message, NotificationEvent} from './notification.js'
+import type {Platform} from './platform.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import type {Priority} from './test-choice.js'
@@ -41,11 +42,15 @@ export interface ServiceSettings {
   readonly primary?: BackupSettings
   /** Host of the files. Default: this computer. Not for guests. */
   readonly host?: RemoteHost
+  /** Set if another service describes the NAS system of `host`. */
+  readonly platform?: Platform
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
   readonly paths: readonly string[]
   /** Additional folders that a restore in place may write to. They are not backed up. This is `backup_paths` of a libvirt VM. */
   readonly restorePaths?: readonly string[]
   readonly exclude: readonly string[]
+  /** Sources of bind mounts that are not backed up. Other mounts inside them still are. Only for `docker`. */
+  readonly excludedMounts?: readonly string[]
   /** Paths and name patterns of directories whose contents routinely come and go. They are backed up, but raise no notices. */
   readonly volatile?: readonly string[]
   /** File name pattern of the SQLite databases among the files. */

@@ -4,6 +4,7 @@ import type {Async} from '../catalog/payload.js'
 import {isSystemPath} from '../programs/docker/compose-project.js'
 import {isWithin, outermost, query} from '../programs/paths.js'
 import type {Component} from '../settings/component.js'
+import {canonicalPath} from '../settings/platform.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {filesBesideBackups} from './backup-folders.js'
 import type {Selection} from './selection.js'
@@ -37,11 +38,14 @@ export function leftOutComponents(
       ...selection.paths,
       ...realPaths,
       ...pathsOfNeighbours(service, settings.services),
-      ...service.exclude.filter((pattern) => pattern.startsWith('/')),
       ...PROGRAM_FOLDERS,
-    ]
+    ].map((root) => canonicalPath(service, root))
+    const excluded = service.exclude.filter((pattern) => pattern.startsWith('/'))
     const isOutside = (file: string): boolean =>
-      file.startsWith('/') && !isSystemPath(file) && !covered.some((root) => isWithin(file, root))
+      file.startsWith('/') &&
+      !isSystemPath(file) &&
+      !covered.some((root) => isWithin(canonicalPath(service, file), root)) &&
+      !excluded.some((root) => isWithin(file, root))
     const hasListedPaths = service.paths.length > 0
 
     // A Compose project that was removed and started again gets new volumes, without the data of the old ones.
@@ -53,6 +57,7 @@ export function leftOutComponents(
     // Links in discovered paths, such as volumes, may be meant to be resolved inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
     const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
+    const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))
 
     return ok([
       ...explain(selection.keys, {leftOut: 'it is the key that signs backups', isIntended: true}),
@@ -62,6 +67,7 @@ export function leftOutComponents(
       }),
       ...explain(abandoned, {leftOut: NO_LONGER_USED}),
       ...explain(summarize(linked), {leftOut: 'there is only a symbolic link to it', remedy: 'add it to backup_paths'}),
+      ...explain(mounts, {leftOut: 'it is listed in exclude_mounts', isIntended: true}),
     ])
   })
 }

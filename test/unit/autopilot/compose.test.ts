@@ -80,7 +80,7 @@ describe('a Compose project', () => {
 
   const paths = async (programs: Programs, exclude: readonly string[] = []) =>
     (await readApplication({compose: at('project')}, programs)).asyncAndThen((application) =>
-      applicationPaths(application, exclude, programs),
+      applicationPaths(application, {exclude}, programs),
     )
 
   it('knows which images are pulled, and which containers only run once', async () => {

@@ -155,6 +155,7 @@ export abstract class InitCommand extends AutopilotCommand {
       this.progress.stop()
       if (proposal?.isErr() === true) await this.warning(proposal.error.message)
       const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+      if (found.note !== undefined) this.note(`${service?.name ?? found.name}: ${found.note}`)
       for (const line of databaseLines(service?.name ?? found.name, plans)) this.note(line)
       completed.push(isPaused ? {...found, consistency: 'pause'} : found)
     }

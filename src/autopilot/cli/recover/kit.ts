@@ -28,6 +28,7 @@ import {bundleTargets, copyTargetNames, destinationsOf, isEncrypted, isInCluster
 import {readConfig, signingKeyText} from './collect.js'
 import {BREAK_IN_NOTE} from './cutoff.js'
 import {kitRisks, kitYaml, type KitContent} from './kit-file.js'
+import {hostsInKit} from './kit-hosts.js'
 import {sshInKit} from './kit-ssh.js'
 import {attempt} from './working-config.js'
 
@@ -48,11 +49,13 @@ export interface Kit {
   readonly keys: Readonly<Record<string, string>>
   /** What a finder of the kit could do, each as the end of a sentence. */
   readonly risks: readonly string[]
+  /** What is needed to rebuild hosts, such as the disk assignments of a NAS. */
+  readonly hostNotes?: readonly string[]
   /** What is needed as well, but could not be read. */
   readonly missing: readonly string[]
 }
 
-interface Draft extends Pick<Kit, 'keys' | 'missing'> {
+interface Draft extends Pick<Kit, 'hostNotes' | 'keys' | 'missing'> {
   readonly content: KitContent
   /** The content by the sections that can be read independently. A section that could not be read is absent. */
   readonly sections: Readonly<Record<string, unknown>>
@@ -72,7 +75,13 @@ export function recoveryKit(
     const {settings, timing} = autopilot
     const destination = yield* kitDestination(autopilot, name)
     signingKeyText(autopilot, true)
-    const {content, keys, missing, sections} = yield* draftKit(autopilot, environment, destination, true)
+    const {
+      content,
+      hostNotes = [],
+      keys,
+      missing,
+      sections,
+    } = yield* draftKit(autopilot, environment, destination, true)
     const generated = destination && (await generatedPassword(autopilot, destination))
     const stored = settings.services.filter(({backup}) => backup).map((service) => service.name)
     const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
@@ -86,6 +95,7 @@ export function recoveryKit(
       steps: [...(settings.monitoring.cluster ? [login] : []), {why: 'Bring everything back', command: COMMAND}],
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
+      ...(hostNotes.length > 0 && {hostNotes}),
       missing,
     }
     const digests = Object.fromEntries(Object.entries(sections).map(([key, value]) => [key, sectionDigest(value)]))
@@ -154,6 +164,7 @@ function draftKit(
       ? configDraft(autopilot, environment)
       : accessDraft(autopilot, destination)
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
+    const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
     // A backup server may survive the folder with the bundle.
     const address = opener.content.repository ?? opener.content.folder
@@ -162,9 +173,10 @@ function draftKit(
     const fallback = isAtRisk ? yield* configDraft(autopilot, environment) : undefined
     return ok({
       content: {...opener.content, ...defined({signing_key: key}), ...storages.content, ...fallback?.content},
-      sections: {...fallback?.sections, ...opener.sections, key: key ?? '', ...storages.sections},
+      sections: {...fallback?.sections, ...opener.sections, key: key ?? '', ...storages.sections, ...hosts.sections},
+      hostNotes: Object.values(hosts.sections).flat(),
       keys: storages.keys,
-      missing: [...opener.missing, ...storages.missing, ...(fallback?.missing ?? [])],
+      missing: [...opener.missing, ...storages.missing, ...hosts.missing, ...(fallback?.missing ?? [])],
     })
   })
 }
@@ -264,13 +276,14 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
 }
 
 /** Returns the sentences around the kit file. */
-export function kitNotes({at, missing, risks, steps}: Kit): string[] {
+export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
   return [
     `Made on ${at.slice(0, 10)}. Keep it in another building than your computers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be left out.',
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
     BREAK_IN_NOTE,
+    ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),
   ]
 }

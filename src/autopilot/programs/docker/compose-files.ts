@@ -23,14 +23,16 @@ done`
  */
 export function applicationPaths(
   application: Application,
-  exclude: readonly string[],
+  {exclude, excludedMounts = []}: {readonly exclude: readonly string[]; readonly excludedMounts?: readonly string[]},
   programs: Programs,
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
     const {containers, host, project} = application
     const invocation = project?.invocation ?? application.unreadable?.invocation
     const isExcluded = (path: string): boolean =>
-      isSystemPath(path) || exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
+      isSystemPath(path) ||
+      excludedMounts.includes(posix.resolve(path)) ||
+      exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
     // Containers know their mounts better than the Compose files, which may have changed or depend on shell variables.
     const notCreated = (project?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
     const required = notCreated.filter(({isOptional}) => !isOptional)

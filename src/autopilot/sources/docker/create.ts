@@ -75,7 +75,10 @@ export function recreateContainers(
   })
 }
 
-function isOutdated(
+export type Recreate = typeof recreateContainers
+
+/** True if a container differs from the recorded one, so that a restore must replace it. */
+export function isOutdated(
   {image, name, service}: Container,
   definition: Definition,
   {containers}: ApplicationRecord,

@@ -1,5 +1,5 @@
 import {posix} from 'node:path'
-import {err, ok, safeTry} from 'neverthrow'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
 import {fail} from '../../../domain/failure.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {METADATA_FOLDER} from '../../catalog/metadata.js'
@@ -9,11 +9,12 @@ import type {Container} from '../../programs/docker/compose-project.js'
 import {LABEL, listContainers} from '../../programs/docker/containers.js'
 import {isWithin, outermost, query} from '../../programs/paths.js'
 import {inPhase} from '../../programs/progress.js'
+import type {Programs} from '../../programs/program.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import type {RestorePreview, RestoreSteps, ServiceFiles} from '../kind.js'
 import {checkDisks} from '../mounts.js'
 import {checkIdentity, checkNames} from './conflicts.js'
-import {createResources, isMember, membersOf} from './create.js'
+import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
 import {examine, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
@@ -37,7 +38,7 @@ done`
 
 interface Context extends Docker {
   readonly service: ServiceSettings
-  readonly files: Pick<ServiceFiles, 'paths'>
+  readonly files: Pick<ServiceFiles, 'paths' | 'restorable'>
 }
 
 /** What a restore will do on the host. */
@@ -48,15 +49,28 @@ interface Survey extends Roots {
   readonly links: ReadonlyMap<string, string>
 }
 
-/** The members of `ServiceFiles` that restore a Docker service in place. */
-export const dockerRestore: Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore'> = {
-  describe: describeApplication,
-  previewRestore(this: ServiceFiles, service, storedPaths, programs) {
-    return preview({service, programs, host: service.host, files: this}, storedPaths)
-  },
-  prepareRestore(this: ServiceFiles, service, {metadata, storedPaths}, programs) {
-    return prepare({service, programs, host: service.host, files: this}, metadata, storedPaths)
-  },
+/** Returns how the containers of a backup are created, given its metadata. Changes nothing. */
+type PrepareCreation = (service: ServiceSettings, metadata: Metadata, programs: Programs) => Async<Recreate>
+
+/**
+ * Returns the members of `ServiceFiles` that restore a Docker service in place.
+ * @param prepareCreation for a host whose own tools must create the containers
+ */
+export function dockerRestore(
+  prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
+): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore'> {
+  return {
+    describe: describeApplication,
+    previewRestore(this: ServiceFiles, service, storedPaths, programs) {
+      return preview({service, programs, host: service.host, files: this}, storedPaths)
+    },
+    prepareRestore(this: ServiceFiles, service, {metadata, storedPaths}, programs) {
+      const context = {service, programs, host: service.host, files: this}
+      return prepareCreation(service, metadata, programs).andThen((recreate) =>
+        prepare(context, {metadata, recreate}, storedPaths),
+      )
+    },
+  }
 }
 
 /** Describes a restore from the application as it is now, because the record is part of the data of the backup. */
@@ -76,7 +90,11 @@ function preview(context: Context, components: readonly string[]): Async<Restore
   })
 }
 
-function prepare(context: Context, metadata: Metadata, components: readonly string[]): Async<RestoreSteps> {
+function prepare(
+  context: Context,
+  {metadata, recreate}: {readonly metadata: Metadata; readonly recreate: Recreate},
+  components: readonly string[],
+): Async<RestoreSteps> {
   const {host, programs, service} = context
   return safeTry(async function* () {
     const storedPaths = yield* outermostPaths(components, context)
@@ -89,7 +107,14 @@ function prepare(context: Context, metadata: Metadata, components: readonly stri
     )
     yield* createResources(record, volumes, context)
 
-    const restoring = {service, record, images, isRecorded: stored !== undefined, built: new Map<string, string>()}
+    const restoring = {
+      service,
+      record,
+      images,
+      recreate,
+      isRecorded: stored !== undefined,
+      built: new Map<string, string>(),
+    }
     const imageOf: ImageOf = (id) => {
       const container = record.containers.find(({image}) => image.id === id)
       return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
@@ -175,7 +200,13 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
     const written = [...[...targets.values()].map(({path}) => path), ...record.links.map(({path}) => path)]
     const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []
     const exclude = service.exclude.filter((pattern) => pattern.startsWith('/')).map((path) => posix.resolve(path))
-    const chosen = yield* chooseRoots(service.name, record, storedPaths, {targets, neighbors, trusted, exclude})
+    const chosen = yield* chooseRoots(service.name, record, storedPaths, {
+      targets,
+      neighbors,
+      trusted,
+      exclude,
+      storage: service.platform,
+    })
     yield* checkDisks(host, [...chosen.roots.values()], programs)
 
     // Docker finds its own volumes, wherever they were.
@@ -197,7 +228,7 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
 function trustedPaths(context: Context): Async<readonly string[]> {
   const {files, programs, service} = context
   return safeTry(async function* () {
-    const current = (await files.paths(service, programs)).unwrapOr([])
+    const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
     // A service whose volume or folder is gone has no list of paths, but may still have containers.
     const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
     const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)

@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {isSystemPath} from '../../programs/docker/compose-project.js'
 import {isWithin, outermost} from '../../programs/paths.js'
+import type {StorageLayout} from '../../settings/platform.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
 /**
@@ -54,6 +55,7 @@ export interface HostState {
   readonly trusted: readonly string[]
   /** The absolute paths in the `exclude` setting of the service. */
   readonly exclude: readonly string[]
+  readonly storage?: StorageLayout | undefined
 }
 
 export interface Roots {
@@ -119,9 +121,13 @@ export function chooseRoots(
   const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
   const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
   // A shared folder inside a root is safe if it is excluded.
+  const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
   const neighbors = state.neighbors.map((neighbor) => ({
     ...neighbor,
-    paths: neighbor.paths.filter(({path}) => !state.exclude.some((pattern) => isWithin(path, pattern))),
+    paths: neighbor.paths
+      .filter(({path}) => state.storage?.isOverview(path) !== true)
+      .map((used) => ({...used, path: canonical(used.path)}))
+      .filter(({path}) => !state.exclude.some((pattern) => isWithin(path, canonical(pattern)))),
   }))
   const warnings = kept.map((stored) =>
     isExcluded(stored)
@@ -130,7 +136,7 @@ export function chooseRoots(
   )
   for (const stored of chosen) {
     const target = targetOf(stored)
-    const users = usersOf(target.path, neighbors, projectFolder)
+    const users = usersOf(canonical(target.path), neighbors, projectFolder && canonical(projectFolder))
     const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, users))
     if (checked.isErr()) return err(checked.error)
     if (users.length > 0) warnings.push(`the restore replaces ${target.path}, which is also used by ${namesOf(users)}`)

@@ -7,7 +7,7 @@ import {readProject, type ComposeProject} from '../../programs/docker/compose.js
 import {LABEL} from '../../programs/docker/containers.js'
 import {checkRecreatable} from '../../programs/docker/drift.js'
 import type {ServiceSettings} from '../../settings/settings.js'
-import {inWorkingOrder, membersOf, recreateContainers} from './create.js'
+import {inWorkingOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
 import {findImage} from './images.js'
@@ -29,6 +29,7 @@ export interface Restoring {
   readonly images: ReadonlyMap<string, string>
   /** The same for the images that this restore has built so far. */
   readonly built: Map<string, string>
+  readonly recreate: Recreate
 }
 
 /** Creates and starts the containers of a restored application, waits until they work, and returns warnings. */
@@ -49,7 +50,7 @@ export function startApplication(restoring: Restoring, daemon: Docker): Async<st
       warnings.push(`the image ${container.image.name} was built again, and may differ from the one that was in use`)
     }
 
-    if (containers.length > 0) warnings.push(...(yield* recreateContainers(record, images, daemon)))
+    if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
     else warnings.push('the backup records no image versions, so Compose chose the images')
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
     // If a container ends at once, Compose only reports those that need it.

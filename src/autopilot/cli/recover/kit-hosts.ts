@@ -1,0 +1,19 @@
+import type {Autopilot} from '../../autopilot.js'
+import {kindOf} from '../../services/list.js'
+
+/** Returns the notes about hosts for a recovery kit, with one section for each host that could be read. */
+export async function hostsInKit({programs, settings}: Autopilot): Promise<{
+  readonly sections: Readonly<Record<string, readonly string[]>>
+  readonly missing: readonly string[]
+}> {
+  const sections: Record<string, readonly string[]> = {}
+  const missing: string[] = []
+  for (const service of settings.services) {
+    const notes = await kindOf(service).kitNotes?.(service, programs)
+    if (notes === undefined) continue
+    if (notes.isOk()) sections[`host ${service.name}`] = notes.value
+    else missing.push(`the notes about ${service.name}: ${notes.error.message}`)
+  }
+
+  return {sections, missing}
+}

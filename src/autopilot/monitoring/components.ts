@@ -1,0 +1,46 @@
+import {defined} from '../../domain/defined.js'
+import type {Autopilot} from '../autopilot.js'
+import {kindOf} from '../checks/probe.js'
+import type {Observation} from '../settings/health.js'
+import {monitored, serviceOf, type Monitored} from '../settings/monitored.js'
+import type {ServiceChecks} from '../settings/settings.js'
+
+export function hasComponents({checks}: ServiceChecks): boolean {
+  return checks.some((check) => kindOf(check).components !== undefined)
+}
+
+/**
+ * Checks the components of a service, such as the disks of a server. Each has its own state, so that one failure neither hides
+ * another nor marks the service as down. If they cannot be read, they keep their states.
+ */
+export async function observeComponents(autopilot: Autopilot, {checks, name}: ServiceChecks): Promise<Observation[]> {
+  const {health, programs, timing} = autopilot
+  const at = timing.now()
+  const answers = await Promise.all(
+    checks.map((check) =>
+      programs.within(check.timeoutMs, async (limited) => {
+        const kind = kindOf(check)
+        return kind.components === undefined ? [] : kind.components(check, limited)
+      }),
+    ),
+  )
+  const results = answers.flatMap((answer) => answer ?? [])
+  const identify = (component: string): Monitored => monitored('component', `${name}/${component}`)
+  const observe = ({key}: Monitored, problem?: string): Observation => ({
+    ...monitored('component', key),
+    event: 'service_down',
+    dependsOn: [],
+    at,
+    ...defined({problem}),
+  })
+
+  const listed = new Set(results.map((result) => identify(result.name).name))
+  const known = [...health.last().values()].filter((last) => last.kind === 'component' && serviceOf(last) === name)
+  const removed = answers.includes(undefined) ? [] : known.filter((last) => !listed.has(last.name))
+  health.forget(removed.filter(({state}) => state === 'up'))
+  return [
+    ...results.filter(({isPending}) => !isPending).map((result) => observe(identify(result.name), result.problem)),
+    // Removing a failed component ends its problem.
+    ...removed.filter(({state}) => state !== 'up').map((last) => observe(last)),
+  ]
+}

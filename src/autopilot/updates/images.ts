@@ -1,0 +1,377 @@
+import {err, ok, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {
+  containerProblems,
+  keptImageMark,
+  keptImages,
+  newImageMark,
+  waitingImages,
+  type ComposeService,
+  type Container,
+} from '../programs/docker/compose-project.js'
+import {timeOfRun} from '../settings/run.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import type {AgedUpdates, AgeRule, Applied, AvailableUpdate, Updater, RollbackPoint} from '../settings/update.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {trimmedLines} from '../../domain/text/lines.js'
+import type {Clock} from '../../domain/time/clock.js'
+import {parsed, runDocker} from '../programs/docker/containers.js'
+import type {Programs} from '../programs/program.js'
+import {ageImages, describeImage, type ChangedImage} from './image-age.js'
+
+/** Maximum time to wait for containers to start. Docker itself ends the start after the time set in the image. */
+const START_MS = 900_000
+const POLL_MS = 1000
+
+/** Prints the id of each image, or an empty line if the image does not exist. */
+const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
+/**
+ * Pulls images. Its arguments are names and platforms in turn. An image from `docker build` or `docker load` may be in no registry,
+ * so its name is printed instead of failing.
+ */
+const PULL = `while [ $# -gt 0 ]; do
+  if ! docker pull --quiet --platform "$2" "$1" >/dev/null; then
+    [ "$(docker image inspect --format '{{len .RepoDigests}}' "$1" 2>/dev/null)" = 0 ] || { echo "cannot pull $1" >&2; exit 1; }
+    echo "$1"
+  fi
+  shift 2
+done`
+const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
+/** Deletes images that have no name and are not used by any container. */
+const DISCARD = `for id; do
+if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
+then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
+/** Makes the given image IDs the only tags of the repository $1. Removing the last tag of an image deletes it. */
+const KEEP_ONLY = `repository=$1; shift
+for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
+for tag in $(docker image ls --format '{{.Tag}}' "$repository"); do
+  case " $* " in
+    *" sha256:$tag "*) ;;
+    *) docker image rm "$repository:$tag" >/dev/null 2>&1 || true ;;
+  esac
+done`
+
+const VERSION_LABEL = 'org.opencontainers.image.version'
+const imagesSchema = z.array(
+  z.object({Id: z.string(), Config: z.nullish(z.object({Labels: z.nullish(z.record(z.string(), z.string()))}))}),
+)
+
+export interface StackDefinition {
+  readonly services: readonly ComposeService[]
+}
+
+/** Containers that are updated together, and the tool that creates them. */
+export interface Stack {
+  /** What to do if an image cannot be pulled. */
+  readonly pullHint: string
+  /** Returns the services. Before a change, fails with `conflict` if new containers would not get the data of the present ones. */
+  read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
+  /** Returns the existing containers, each with the name of its service. */
+  containers(): Promise<Result<readonly Container[], Failure>>
+  /**
+   * Replaces the containers that have other images, and starts all of them.
+   * @param images the ID for each image name, which is already tagged with that name
+   * @param areNewest true if pulling the images again would do no harm
+   */
+  start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
+}
+
+/** Updates containers to the newest images in their registries, and keeps the previous images for a rollback. */
+export class ImageUpdates implements Updater {
+  readonly #host
+  #pulled: ReadonlyMap<string, string> | undefined
+  /** The names of the images that came from no registry, and could not be pulled. */
+  #local: readonly string[] = []
+  #changed: readonly ChangedImage[] = []
+  /** Start times of the containers at the last `probe`. */
+  #starts: string | undefined
+  /** The services that ran before the update. If a new version exits with 0, it has not become a one-shot container. */
+  #servers: readonly (string | undefined)[] = []
+
+  constructor(
+    private readonly service: Pick<ServiceSettings, 'host' | 'name' | 'update'>,
+    private readonly stack: Stack,
+    private readonly programs: Programs,
+    private readonly clock: Clock,
+  ) {
+    this.#host = service.update?.host ?? service.host
+  }
+
+  async available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const project = await this.stack.read()
+    if (project.isErr()) return err(project.error)
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+    const pulled = await this.#pull(project.value, containers.value)
+    if (pulled.isErr()) return err(pulled.error)
+    this.#changed = [...pulled.value].flatMap(([name, newest]) => {
+      const users = project.value.services.filter(({image}) => image === name).map((service) => service.name)
+      const old = containers.value.find(({image, service = ''}) => users.includes(service) && image !== newest)
+      return old === undefined ? [] : [{name, newest, old: old.image}]
+    })
+    const described = await this.#described(this.#changed)
+    return described.map((updates) => [...updates, ...uncheckedImages(project.value, containers.value, this.#local)])
+  }
+
+  async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
+    const existing = await this.#ids(rule.sightings.map(({version}) => version).filter((id) => /^sha256:\w+$/.test(id)))
+    if (existing.isErr()) return err(existing.error)
+    const current = this.#changed.flatMap(({newest, old}) => [newest, old])
+    const versions = await this.#versions([...existing.value.values(), ...current])
+    if (versions.isErr()) return err(versions.error)
+    const {sightings, updates} = ageImages(this.#changed, versions.value, rule)
+    // Without a tag of its own, a waiting image would be deleted as soon as a newer one is pulled.
+    const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
+    const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
+    return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
+  }
+
+  async keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
+    const project = await this.stack.read('update')
+    if (project.isErr()) return err(project.error)
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+    if (containers.value.length === 0) return ok(undefined)
+    this.#servers = containers.value.filter(({status}) => status === 'running').map(({service}) => service)
+    const marks = new Map(containers.value.map(({image, service = ''}) => [this.#mark(service, run), image]))
+    const known = await this.#ids([...marks.keys()])
+    if (known.isErr()) return err(known.error)
+    // If an interrupted attempt of this run has already marked images, those are from before the update, and must be kept.
+    const missing = [...marks].filter(([mark]) => !known.value.has(mark))
+    return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#wayBack(run))
+  }
+
+  async apply(run: string, _again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
+    const project = await this.stack.read('update')
+    if (project.isErr()) return err(project.error)
+    const pulled = await this.#imagesToStart(project.value, only)
+    if (pulled.isErr()) return err(pulled.error)
+    const started = await this.#start(pulled.value, only === undefined)
+    const updates = started.isErr() ? err(started.error) : await this.#changes(project.value, run)
+    return updates.map((changed) => ({warnings: [], updates: changed}))
+  }
+
+  /** Short, because `probe` itself waits for containers that are still starting. */
+  readonly patienceMs = 30_000
+
+  async probe(): Promise<Result<void, Failure>> {
+    const project = await this.stack.read()
+    if (project.isErr()) return err(project.error)
+    const deadline = this.clock.now() + START_MS
+    for (;;) {
+      const containers = await this.stack.containers()
+      if (containers.isErr()) return err(containers.error)
+      const judged = containers.value.map((container) =>
+        this.#servers.includes(container.service) ? {...container, isFinishedJob: false} : container,
+      )
+      const problems = containerProblems(project.value.services, judged)
+      if (problems.length === 0 || problems.some(({state}) => state !== 'starting') || this.clock.now() > deadline) {
+        const before = this.#starts
+        this.#starts = containers.value.map(({startedAt}) => startedAt).join(' ')
+        // A container that crashes repeatedly may be running at each check. Different start times show that it was restarted.
+        const isStable = before === undefined || before === this.#starts
+        const texts =
+          problems.length === 0 && !isStable ? ['containers were restarted'] : problems.map(({text}) => text)
+        return texts.length === 0 ? ok(undefined) : err(failure('check-failed', texts.join(', ')))
+      }
+
+      await this.clock.sleep(POLL_MS)
+    }
+  }
+
+  async rollBack({run}: RollbackPoint): Promise<Result<void, Failure>> {
+    const project = await this.stack.read('rollback')
+    if (project.isErr()) return err(project.error)
+    const {services} = project.value
+    const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
+    if (kept.isErr()) return err(kept.error)
+    if (kept.value.size === 0) return err(failure('not-found', `no images of run ${run} are kept`))
+    const images = services.flatMap(({image, name}): [string, string][] => {
+      const id = kept.value.get(this.#mark(name, run))
+      return image === undefined || id === undefined ? [] : [[image, id]]
+    })
+    const started = await this.#start(new Map(images), false)
+    if (started.isErr()) return err(started.error)
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+    const ids = new Set(kept.value.values())
+    const other = containers.value.find(
+      ({image, service = ''}) => kept.value.has(this.#mark(service, run)) && !ids.has(image),
+    )
+    return other === undefined
+      ? ok(undefined)
+      : err(
+          failure('task-failed', `${other.service} does not run its earlier image`, {
+            hint: 'Check whether the Compose file names an image by its digest',
+          }),
+        )
+  }
+
+  async waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
+    return (await this.#marks('*')).map((marks) =>
+      [...new Set(marks.map((mark) => mark.slice(mark.lastIndexOf(':') + 1)))]
+        .map((run) => this.#wayBack(run))
+        .sort((a, b) => b.time - a.time),
+    )
+  }
+
+  async forget({run}: RollbackPoint): Promise<Result<void, Failure>> {
+    const marks = await this.#marks(run)
+    if (marks.isErr()) return err(marks.error)
+    if (marks.value.length === 0) return ok(undefined)
+    const ids = await this.#ids(marks.value)
+    if (ids.isErr()) return err(ids.error)
+    const removed = await this.#docker(['image', 'rm', ...marks.value])
+    return removed.isErr() ? err(removed.error) : this.#discard([...ids.value.values()])
+  }
+
+  /** Returns the image ID for each name. With `only`, other names keep their running image, wherever their tag points. */
+  async #imagesToStart(
+    project: StackDefinition,
+    only: readonly AvailableUpdate[] | undefined,
+  ): Promise<Result<ReadonlyMap<string, string>, Failure>> {
+    if (only === undefined && this.#pulled !== undefined) return ok(this.#pulled)
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+    if (only === undefined) return this.#pull(project, containers.value)
+    const images = new Map<string, string>()
+    for (const {image, name} of project.services) {
+      const running = containers.value.find(({service}) => service === name)?.image
+      const id = only.find((update) => update.name === image)?.imageId ?? running
+      if (image?.includes('@') === false && id !== undefined) images.set(image, id)
+    }
+
+    return ok(images)
+  }
+
+  /**
+   * Pulls the images, and returns the newest id for each name. Pulling works with every registry, but also moves the names to the
+   * new images. They are moved back, so that a manual restart of the project does not update it.
+   */
+  async #pull(
+    {services}: StackDefinition,
+    containers: readonly Container[],
+  ): Promise<Result<ReadonlyMap<string, string>, Failure>> {
+    const pullable = services.filter(
+      (service) => service.image?.includes('@') === false && isActive(service, containers),
+    )
+    const platforms = new Map(pullable.map(({image = '', platform = ''}) => [image, platform]))
+    const names = [...platforms.keys()]
+    if (names.length === 0) return ok(new Map())
+    const marks = names.map((name) => newImageMark(name))
+    const before = await this.#ids([...names, ...marks])
+    if (before.isErr()) return err(before.error)
+    const pulled = await this.#script(PULL, [...platforms].flat())
+    this.#local = trimmedLines(pulled.unwrapOr(''))
+    const after = await this.#ids(names.filter((name) => !this.#local.includes(name)))
+    if (after.isErr()) return err(after.error)
+    const moved = names.flatMap((name): [string, string][] => {
+      const old = before.value.get(name)
+      return old === undefined || old === after.value.get(name) ? [] : [[old, name]]
+    })
+    const marked = [...after.value].map(([name, id]): [string, string] => [id, newImageMark(name)])
+    const tagged = await this.#tag([...marked, ...moved])
+    if (pulled.isErr()) return err({hint: this.stack.pullHint, ...pulled.error})
+    if (tagged.isErr()) return err(tagged.error)
+    this.#pulled = after.value
+    return (await this.#discard(marks.flatMap((mark) => before.value.get(mark) ?? []))).map(() => after.value)
+  }
+
+  /** Returns which images have changed since `keep`. */
+  async #changes(project: StackDefinition, run: string): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+    const kept = await this.#ids(project.services.map(({name}) => this.#mark(name, run)))
+    if (kept.isErr()) return err(kept.error)
+    const changed = new Map<string, ChangedImage>()
+    for (const {image: name, name: service} of project.services) {
+      const old = kept.value.get(this.#mark(service, run))
+      const newest = containers.value.find((container) => container.service === service)?.image
+      if (name !== undefined && old !== undefined && newest !== undefined && old !== newest)
+        changed.set(name, {name, newest, old})
+    }
+
+    return this.#described([...changed.values()])
+  }
+
+  /** Adds the versions of images, or their ids if they have none. */
+  async #described(changed: readonly ChangedImage[]): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const versions = await this.#versions(changed.flatMap(({newest, old}) => [newest, old]))
+    return versions.map((known) => changed.map((image) => describeImage(image, known)))
+  }
+
+  /** Gives the images their names, and starts the containers with them. */
+  async #start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>> {
+    const tagged = await this.#tag([...images].map(([name, id]) => [id, name]))
+    if (tagged.isErr()) return err(tagged.error)
+    this.#starts = undefined
+    return this.stack.start(images, areNewest)
+  }
+
+  async #versions(ids: readonly string[]): Promise<Result<ReadonlyMap<string, string | undefined>, Failure>> {
+    if (ids.length === 0) return ok(new Map())
+    const printed = await this.#docker(['image', 'inspect', ...new Set(ids)])
+    return printed
+      .andThen((text) => parsed(text, imagesSchema))
+      .map((images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])))
+  }
+
+  /** Returns the ids of those images that exist. */
+  async #ids(images: readonly string[]): Promise<Result<ReadonlyMap<string, string>, Failure>> {
+    return (await this.#script(IDS, images)).map((text) => {
+      const lines = text.split('\n')
+      return new Map(images.flatMap((image, index) => (lines[index] ? [[image, lines[index]] as const] : [])))
+    })
+  }
+
+  async #tag(pairs: readonly (readonly [id: string, name: string])[]): Promise<Result<void, Failure>> {
+    return (await this.#script(TAG, pairs.flat())).map(() => undefined)
+  }
+
+  async #discard(ids: readonly string[]): Promise<Result<void, Failure>> {
+    return (await this.#script(DISCARD, ids)).map(() => undefined)
+  }
+
+  async #marks(run: string): Promise<Result<readonly string[], Failure>> {
+    const reference = `reference=${keptImages(this.service.name)}/*:${run}`
+    const format = '{{.Repository}}:{{.Tag}}'
+    return (await this.#docker(['image', 'ls', '--filter', reference, '--format', format])).map(trimmedLines)
+  }
+
+  #mark(container: string, run: string): string {
+    return keptImageMark(this.service.name, container, run)
+  }
+
+  #wayBack(run: string): RollbackPoint {
+    return {id: `${keptImages(this.service.name)}/*:${run}`, run, time: timeOfRun(run)}
+  }
+
+  async #docker(args: readonly string[]): Promise<Result<string, Failure>> {
+    return this.programs.run({command: 'docker', args, host: this.#host})
+  }
+
+  async #script(script: string, words: readonly string[]): Promise<Result<string, Failure>> {
+    return words.length === 0 ? ok('') : runDocker(script, words, this.#host, this.programs)
+  }
+}
+
+/** Services of a profile are updated only while they run, because `up` would otherwise start them. */
+export function isActive({isOptional, name}: ComposeService, containers: readonly Container[]): boolean {
+  return !isOptional || containers.some(({service, status}) => service === name && status === 'running')
+}
+
+/** Names the images for which no registry is asked, so that they do not look up to date. */
+function uncheckedImages(
+  {services}: StackDefinition,
+  containers: readonly Container[],
+  local: readonly string[],
+): AvailableUpdate[] {
+  return services.flatMap((service): AvailableUpdate[] => {
+    const {image, name} = service
+    const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
+    if (image === undefined) return unchecked('its image is built locally or never pulled')
+    if (local.includes(image)) return unchecked('it did not come from a registry, and cannot be pulled')
+    if (image.includes('@')) return unchecked('it is pinned by digest')
+    return isActive(service, containers) ? [] : unchecked(`the profile of ${name} is not active`)
+  })
+}

@@ -41,8 +41,11 @@ export class TestDocker {
     return path.join(this.folder, name)
   }
 
-  /** With `COMPOSE_PLUGIN=FILE`, `docker compose` is this program. */
-  async start(): Promise<void> {
+  /**
+   * With `COMPOSE_PLUGIN=FILE`, `docker compose` is this program.
+   * @param launcher a command that runs the daemon, for example in another mount namespace
+   */
+  async start([launcher, ...words]: readonly [string, ...string[]] = ['env']): Promise<void> {
     const plugin = process.env['COMPOSE_PLUGIN']
     if (plugin !== undefined) {
       fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
@@ -53,9 +56,13 @@ export class TestDocker {
     const places = ['data-root', 'exec-root', 'pidfile'].map((name) => `--${name}=${this.at(name)}`)
     const log = fs.openSync(this.at('log'), 'a')
     const stdio = ['ignore', log, log] as const
-    this.#daemon = spawn('dockerd', [...options, ...places, `--host=${this.environment.DOCKER_HOST}`], {
-      ...{env: this.environment, stdio: [...stdio]},
-    })
+    this.#daemon = spawn(
+      launcher,
+      [...words, 'dockerd', ...options, ...places, `--host=${this.environment.DOCKER_HOST}`],
+      {
+        ...{env: this.environment, stdio: [...stdio]},
+      },
+    )
     this.#port = await freePort()
     const storage = `{filesystem: {rootdirectory: ${this.at('registry')}}}`
     fs.writeFileSync(

@@ -10,6 +10,7 @@ import {plugin} from './plugin.js'
 import {push} from './push.js'
 import {systemd} from './systemd.js'
 import {tcp} from './tcp.js'
+import {unraid} from './unraid.js'
 
 /** All kinds of health checks, in the order in which they are offered. */
 export const CHECKS: readonly CheckKind[] = [
@@ -21,6 +22,7 @@ export const CHECKS: readonly CheckKind[] = [
   command,
   systemd,
   docker,
+  unraid,
   plugin,
   compose,
   guest,

@@ -126,6 +126,11 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     findings.push({path: [...at, 'update', 'strategy'], message: 'compose needs a Compose project', remedy})
   }
 
+  if (update['strategy'] === 'unraid' && (kind !== compose || !('container' in service))) {
+    const remedy = 'use type: docker with container: NAME, or strategy: compose for a Compose project'
+    findings.push({path: [...at, 'update', 'strategy'], message: 'unraid needs a container', remedy})
+  }
+
   if (kind === compose && 'container' in service) findings.push(...checkContainer(service, at))
 
   return findings
@@ -168,7 +173,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
     findings.push({
       path: [...at, 'update', 'strategy'],
       message: 'compose cannot update a container that was started with docker run',
-      remedy: 'move the container to a Compose project, or use strategy: script',
+      remedy: 'move the container to a Compose project, or use strategy: unraid or script',
     })
   }
 

@@ -7,7 +7,15 @@ import type {RawService} from './schema.js'
 export function platformOf(service: RawService, services: readonly RawService[]): Platform | undefined {
   const kind = kindOf(service)
   if (kind.platform !== undefined || !('host' in kind.settings)) return undefined
-  const address = ({host}: RawService): string => addressOf(host === undefined ? undefined : hostOf(host))
-  const server = services.find((other) => kindOf(other).platform !== undefined && address(other) === address(service))
+  const server = services.find(
+    (other) => kindOf(other).platform !== undefined && machineOf(other) === machineOf(service),
+  )
   return server && {...kindOf(server).platform!.storage, type: server.type, server: server.name}
+}
+
+/** `tower` and `root@tower` are the same machine. */
+function machineOf({host}: RawService): string {
+  return addressOf(host === undefined ? undefined : hostOf(host))
+    .replace(/^.*@/, '')
+    .toLowerCase()
 }

@@ -428,8 +428,8 @@ const serviceRestoreTesting = z.strictObject({
 
 const update = z.strictObject({
   strategy: described(
-    z.enum([...PACKAGE_MANAGERS, 'compose', 'helper-script', 'script', 'plugin']),
-    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `helper-script` runs the `update` command of a container from the Proxmox community scripts, which downloads a script from the internet and runs it as root, `script` runs `command`, and `plugin` calls a plugin.',
+    z.enum([...PACKAGE_MANAGERS, 'compose', 'unraid', 'helper-script', 'script', 'plugin']),
+    'Update method. The update strategies `apt`, `dnf` and `apk` upgrade packages, `compose` pulls new images, `unraid` updates a container with the scripts of Unraid, `helper-script` runs the `update` command of a container from the Proxmox community scripts, which downloads a script from the internet and runs it as root, `script` runs `command`, and `plugin` calls a plugin.',
   ),
   command: optional(words, 'Command that installs the update. The update strategy `script` requires `command`.'),
   check: optional(
@@ -454,7 +454,7 @@ const update = z.strictObject({
   restart: optional(z.boolean(), 'Reboot the guest if the installed updates require a reboot.', false),
   backup: optional(
     z.boolean(),
-    'Back up a Compose project just before the update. Without that backup, a rollback cannot restore data that the new version has migrated. Default: `true`.',
+    'Back up a Compose project or an Unraid container just before the update. Without that backup, a rollback cannot restore data that the new version has migrated. Default: `true`.',
   ),
   min_age: optional(duration, 'Replaces `updates.min_age` for this service. Use `0s` to install updates at once.'),
   security_min_age: optional(duration, 'Replaces `updates.security_min_age` for this service.'),

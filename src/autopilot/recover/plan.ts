@@ -146,7 +146,7 @@ async function chooseFor(
 
 function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'>): PlannedService {
   const {name} = service
-  const kind = isInCluster(service) ? 'guest' : kindOf(service).isSystem ? 'system' : 'files'
+  const kind = isInCluster(service) ? 'guest' : kindOf(service).system ? 'system' : 'files'
   return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
 }
 
@@ -193,7 +193,7 @@ async function planFiles(
   const {autopilot, bundle, isRehearsal} = planning
   const {drivers, settings, state, timing} = autopilot
   const {name} = service
-  if (kindOf(service).isSystem) return {name, kind: 'system', action: 'restore', backup}
+  if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
   const hint =
     planning.request.before === undefined
       ? `To restore it anyway: ${restoreCommand(name, backup.id)}`

@@ -16,6 +16,7 @@ import {isReplicaAtFault} from '../sources/unpack.js'
 import {findBackups, restoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
+import {kindOf} from '../services/list.js'
 import {surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
 import {isUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {cameWithGuest, resultOf} from './records.js'
@@ -184,12 +185,15 @@ function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {
   return {inPlace: false, recovery: {vmid, node, storages, bridges, without}}
 }
 
-function systemNote({host, name}: ServiceSettings, folder: string): Note {
+function systemNote(service: ServiceSettings, folder: string): Note {
+  const {host, name} = service
   const saved = shellWord(path.join(folder, 'etc/fstab'))
   const read = host === undefined ? 'cat /etc/fstab' : shellLine(['ssh', host.destination, 'cat', '/etc/fstab'])
   return {
     subject: name,
     message: `its saved system files are in ${folder}, and were not applied`,
-    hint: `Compare each file before you copy it, for example: ${read} | diff - ${saved}`,
+    hint:
+      kindOf(service).system?.recoveryHint ??
+      `Compare each file before you copy it, for example: ${read} | diff - ${saved}`,
   }
 }

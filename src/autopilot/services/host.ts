@@ -20,7 +20,7 @@ export const host: ServiceKind = {
   description:
     'The system configuration of a host. Without `backup_paths`, the backup of a `host` service contains `/etc`. On a Proxmox VE node, the default backup of a `host` service contains `/etc/pve`, the cluster database, the network configuration, the host names, `fstab`, kernel options, modules, APT sources and the corosync key.',
   settings: fileSettings,
-  isSystem: true,
+  system: {},
   ...fromFiles({
     paths: pathsOf,
     database: DATABASE,

@@ -68,8 +68,8 @@ export interface ServiceKind {
     /** Returns how the services of another kind work on this system. */
     adapt(kind: ServiceKind): ServiceKind
   }
-  /** True if the backup holds the operating system of a host. A recovery restores it to a folder, and applies nothing. */
-  readonly isSystem?: true
+  /** Set if the backup holds the operating system of a host. A recovery restores it to a folder, and applies nothing. */
+  readonly system?: {readonly recoveryHint?: string}
   /** Returns lines for the recovery kit: what is needed to rebuild the host before any backup can be read. */
   kitNotes?(service: ServiceSettings, programs: Programs): Async<readonly string[]>
   /** Fails if the host cannot run services now. Updates call it before they change anything. */

@@ -10,12 +10,14 @@ import {libvirt} from './libvirt.js'
 import {pluginGuest} from './plugin-guest.js'
 import {plugin} from './plugin.js'
 import {systemd} from './systemd.js'
+import {unraid} from './unraid/server.js'
 
-/** All kinds of services, in the order in which they are offered. */
+/** All kinds of services, in the order in which they are offered and searched for. */
 export const SERVICES: readonly ServiceKind[] = [
   vm,
   lxc,
   host,
+  unraid,
   compose,
   libvirt,
   esxi,

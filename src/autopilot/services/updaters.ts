@@ -2,9 +2,10 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import type {Updater} from '../settings/update.js'
+import {isImageUpdate, type Updater} from '../settings/update.js'
 import {ComposeUpdates} from '../updates/compose.js'
 import {hostUpdater} from '../updates/hosts.js'
+import {unraidUpdater} from '../updates/unraid.js'
 import {kindOf} from './list.js'
 
 /** Chooses the updater for a service. */
@@ -22,7 +23,8 @@ export class Updaters {
     const checked = await kindOf(service).checkHost?.(service, this.autopilot)
     if (checked?.isErr() === true) return err(checked.error)
     const {programs, signal, timing} = this.autopilot
-    if (update.strategy === 'compose') return ok(new ComposeUpdates(service, programs, timing))
+    if (update.strategy === 'unraid') return ok(unraidUpdater(service, programs, timing))
+    if (isImageUpdate(update)) return ok(new ComposeUpdates(service, programs, timing))
     return (
       kindOf(service).updater?.(service, update, this.autopilot) ??
       ok(hostUpdater(service, update, this.autopilot, signal))

@@ -59,13 +59,21 @@ export function repositoryHost(repository: string): string | undefined {
  * @param mounts the text of /proc/self/mounts
  */
 export function mountedShare(folder: string, mounts: string): string | undefined {
+  return shareMount(folder, mounts)?.source
+}
+
+/** Like `mountedShare`, and also returns where the share is mounted. */
+export function shareMount(
+  folder: string,
+  mounts: string,
+): {readonly source: string; readonly point: string} | undefined {
   const found = mounts
     .split('\n')
     .map((line) => line.split(' ').map((text) => text.replaceAll(String.raw`\040`, ' ')))
     .filter(([, point = '']) => folder === point || folder.startsWith(point === '/' ? '/' : `${point}/`))
     .sort((a, b) => (b[1]?.length ?? 0) - (a[1]?.length ?? 0))
-  const [source = '', , type = ''] = found[0] ?? []
-  return /^(?:nfs4?|cifs|smb3|fuse\.sshfs)$/.test(type) ? source : undefined
+  const [source = '', point = '', type = ''] = found[0] ?? []
+  return /^(?:nfs4?|cifs|smb3|fuse\.sshfs)$/.test(type) ? {source, point} : undefined
 }
 
 /** Returns the server of a network share. */

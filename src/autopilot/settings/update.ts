@@ -27,9 +27,9 @@ export interface PackageUpdate extends UpdateBase {
   readonly strategy: PackageManager
 }
 
-/** Updates the images of a Compose project. */
-export interface ComposeUpdate extends UpdateBase {
-  readonly strategy: 'compose'
+/** Updates the images of a Compose project, or the image of a container that Unraid has created. */
+export interface ImageUpdate extends UpdateBase {
+  readonly strategy: 'compose' | 'unraid'
 }
 
 export interface ScriptUpdate extends UpdateBase {
@@ -53,7 +53,11 @@ export interface PluginUpdate extends UpdateBase {
 
 /** An update that a program installs where the service runs. */
 export type ProgramUpdate = HelperScriptUpdate | PackageUpdate | PluginUpdate | ScriptUpdate
-export type UpdateSettings = ComposeUpdate | ProgramUpdate
+export type UpdateSettings = ImageUpdate | ProgramUpdate
+
+export function isImageUpdate(update: UpdateSettings | undefined): update is ImageUpdate {
+  return update?.strategy === 'compose' || update?.strategy === 'unraid'
+}
 
 /** When updates are looked for or installed automatically. */
 export interface UpdateSchedule extends MinAges {

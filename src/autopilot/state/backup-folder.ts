@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
-import {mountedShare} from '../settings/location.js'
+import {mountedShare, shareMount} from '../settings/location.js'
 
 /**
  * Returns the mount point from `fstab` on which a folder should be, if that is not mounted.
@@ -133,10 +133,20 @@ export function isPrivate(folder: string): boolean {
 
 /** Returns the network share that a folder is on now, such as `nas.lan:/backups`. Never accesses the folder itself. */
 export function shareOf(folder: string): string | undefined {
+  return mountedShare(folder, mountTable())
+}
+
+/** Returns the address of a folder on a network share, such as `nas.lan:/backups/homelab`. Never accesses the folder itself. */
+export function pathInShare(folder: string): string | undefined {
+  const mount = shareMount(folder, mountTable())
+  return mount && `${mount.source}/${path.relative(mount.point, folder)}`
+}
+
+function mountTable(): string {
   try {
-    return mountedShare(folder, fs.readFileSync('/proc/self/mounts', 'utf8'))
+    return fs.readFileSync('/proc/self/mounts', 'utf8')
   } catch {
-    return undefined
+    return ''
   }
 }
 

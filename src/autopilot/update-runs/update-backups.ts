@@ -10,10 +10,11 @@ import {RestoreRuns} from '../jobs/restore.js'
 import type {RunOptions, RunResult} from '../runs/service-runs.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
+import {isImageUpdate} from '../settings/update.js'
 
 /** True if an update does not save the data of a service by itself, as a snapshot does. */
 export function needsBackup({update}: ServiceSettings): boolean {
-  return update?.strategy === 'compose'
+  return isImageUpdate(update)
 }
 
 export function isBackedUpFirst(service: ServiceSettings): boolean {

@@ -98,7 +98,7 @@ describe('the autopilot file', () => {
       'two services named one',
     )
     expect(await problems('', {'a.yaml': 'name: one\ntype: vmm'})).to.deep.equal([
-      '2:1 type: is not valid (use vm, lxc, host, docker, libvirt, esxi, systemd, generic, plugin, plugin-guest, caddy or nginx-proxy-manager)',
+      '2:1 type: is not valid (use vm, lxc, host, unraid, docker, libvirt, esxi, systemd, generic, plugin, plugin-guest, caddy or nginx-proxy-manager)',
     ])
   })
 
@@ -177,7 +177,7 @@ services:
     expect(await problems(text)).to.deep.equal([
       '1:23 monitoring.uplink[0]: is not valid (use e.g. 1.1.1.1:443)',
       '1:69 monitoring.maintenance[0].duration: is not valid (use a duration, e.g. 2h)',
-      '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker or plugin)',
+      '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker, unraid or plugin)',
       '3:67 services[0].health_checks[1].url: is not valid (use e.g. https://cloud.lan)',
       '3:84 services[0].health_checks[2].command: is missing (add a command that succeeds if all is well)',
       '4:69 services[1].health_checks[0].script: is a second command (keep one of them)',
@@ -251,7 +251,7 @@ services:
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
       '1:50 services[0].project: cannot be used with container (keep one of the two)',
-      '1:71 services[0].update.strategy: compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: script)',
+      '1:71 services[0].update.strategy: compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })
 

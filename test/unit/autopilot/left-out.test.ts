@@ -101,6 +101,7 @@ const OMISSION_TESTS: Readonly<Record<string, string>> = {
   host: 'fails for a path that is missing before, or after, the tree is read',
   systemd: 'fails for a path that is missing before, or after, the tree is read',
   generic: 'fails for a path that is missing before, or after, the tree is read',
+  unraid: 'a backup of the boot device fails if the device has dropped off its mount point',
   docker: 'consists of its folder, volumes and mounts, wherever links lead',
   libvirt: 'is a disk of a virtual machine of libvirt whose file is missing, or that is no file',
   esxi: 'a backup follows disks into subfolders and other datastores, and lists those that it leaves out',

@@ -211,6 +211,8 @@ const SYSTEM_PATHS = [
   '/var/lib/docker',
   '/var/lib/docker/containers',
   '/var/lib/docker/volumes',
+  // Unraid makes this script the entrypoint of containers with Tailscale. It comes with the system, and may not exist.
+  '/usr/local/share/docker/tailscale_container_hook',
 ]
 
 /** True if a mounted path belongs to the host system, and contains no data of the container. */

@@ -52,7 +52,7 @@ export function discoverApplications(
 }
 
 /** True if a container has a volume, or a bind mount that does not belong to the host system. */
-export function hasData({mounts}: Container): boolean {
+export function hasData({mounts}: Pick<Container, 'mounts'>): boolean {
   return mounts.some(({source, type}) => type === 'volume' || (type === 'bind' && !isSystemPath(source)))
 }
 

@@ -130,10 +130,15 @@ export function parseRecord(text: string): Result<ApplicationRecord, Failure> {
 }
 
 /** Reads the record of a backup. Returns undefined for an older backup that has none. Fails with `refused` if it is invalid. */
-export function readRecord({folder, host}: Metadata, programs: Programs): Async<ApplicationRecord | undefined> {
-  const program = {command: 'sh', args: ['-c', PRINT, 'sh', folder, RECORD_FILE], host}
-  const printed = new ResultAsync(programs.run(program, {mostBytes: MAX_RECORD_BYTES}))
+export function readRecord(metadata: Metadata, programs: Programs): Async<ApplicationRecord | undefined> {
+  const printed = readMetadataFile(metadata, RECORD_FILE, programs)
   return printed.andThen((text) => (text === '' ? ok(undefined) : parseRecord(text)))
+}
+
+/** Returns the text of a file in the metadata of a backup, or an empty text if there is no such file. */
+export function readMetadataFile({folder, host}: Metadata, file: string, programs: Programs): Async<string> {
+  const program = {command: 'sh', args: ['-c', PRINT, 'sh', folder, file], host}
+  return new ResultAsync(programs.run(program, {mostBytes: MAX_RECORD_BYTES}))
 }
 
 /** Returns where the backup stores the files of a path in the record. */

@@ -1,0 +1,65 @@
+import {counted} from '../../domain/text/lines.js'
+import type {RemoteHost} from '../programs/program.js'
+import {readServerState, type Disk, type ParityCheck, type ServerState} from '../programs/unraid/state.js'
+import {sshHost} from '../settings/fields.js'
+import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
+import {problemOf} from './command.js'
+import type {CheckKind, CheckWith, ComponentResult, Problem} from './kind.js'
+
+const settings = {host: sshHost}
+
+interface ServerCheck extends HealthCheck {
+  readonly host?: RemoteHost
+}
+
+const FAULTS: ReadonlyMap<string, string> = new Map([
+  ['DISK_DSBL', 'is disabled'],
+  ['DISK_INVALID', 'is invalid until it has been rebuilt'],
+  ['DISK_NP_DSBL', 'is missing and disabled'],
+  ['DISK_NP_MISSING', 'is missing'],
+  ['DISK_WRONG', 'was replaced by a wrong disk'],
+])
+
+export const unraid: CheckKind = {
+  type: 'unraid',
+  description:
+    'The health check passes while the array of an Unraid server is started. Each disk and the parity check send their own alerts, without failing the check.',
+  settings,
+  read: ({host}: CheckWith<typeof settings>, service) => service.hostOf(host),
+  usesPrograms: true,
+  targetOf: ({host}: ServerCheck) => host?.destination,
+  find: ({host}: ServerCheck, {programs}) => readServerState(host, programs).match(arrayProblem, problemOf),
+  components: ({host}: ServerCheck, programs) => readServerState(host, programs).map(componentsOf).unwrapOr(undefined),
+}
+
+/** Says why the array is not available, with the failed disks that may keep it from starting. */
+export function arrayProblem({array, disks}: ServerState): Problem {
+  if (array === 'started') return undefined
+  const faults = disks.filter(({status}) => FAULTS.has(status)).map((disk) => diskProblem(disk))
+  return [`the array is ${array}`, ...faults].join('; ')
+}
+
+/** Judges the disks and the last parity check. A stopped array reports no errors, which must not count as a recovery. */
+export function componentsOf({array, disks, parityCheck}: ServerState): ComponentResult[] | undefined {
+  if (array !== 'started') return undefined
+  const results = disks.map((disk) => ({name: disk.slot, problem: diskProblem(disk)}))
+  return [...results, parityResult(parityCheck)]
+}
+
+function diskProblem({errors, fsStatus = '', id, slot, status}: Disk): Problem {
+  const disk = id === '' ? slot : `${slot} (${id})`
+  const fault = FAULTS.get(status)
+  if (fault !== undefined) return `${disk} ${fault}`
+  if (/^unmountable/i.test(fsStatus)) return `${disk} cannot be mounted`
+  if (errors > 0) return `${disk} has had ${counted(errors, 'read or write error')}`
+  return status === 'DISK_OK' ? undefined : `${CANNOT_CHECK}${disk} has the unknown status "${status}"`
+}
+
+/** Only a check that has run to its end without errors shows that the parity is correct again. */
+function parityResult({errors, state}: ParityCheck): ComponentResult {
+  const name = 'parity check'
+  if (state === 'running' || state === 'never') return {name, isPending: true}
+  if (errors > 0) return {name, problem: `the last parity check found ${counted(errors, 'error')}`}
+  if (state === 'failed') return {name, problem: 'the last parity check failed before its end'}
+  return {name, isPending: state === 'cancelled'}
+}

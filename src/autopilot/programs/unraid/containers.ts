@@ -1,0 +1,204 @@
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Container} from '../docker/compose-project.js'
+import {inspectContainers, runDocker} from '../docker/containers.js'
+import {query} from '../paths.js'
+import type {Programs, RemoteHost} from '../program.js'
+import {readTemplates, templateDrift, templateOf, type Template} from './templates.js'
+
+type Async<T> = ResultAsync<T, Failure>
+
+const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
+
+/**
+ * Runs the script $1 for the container $2, after giving the image $4 the name $3. Unraid's scripts set no exit code, and may print
+ * the passwords of the container, so their output is dropped. They continue if the connection is lost.
+ *
+ * `rebuild_container` kills the container, so it is stopped first. `update_container` deletes the previous image by force, with all
+ * of its tags. Depending on the version, it spares an image that a container uses, or only looks at the one that has the name $3.
+ */
+const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
+[ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
+trap '' HUP PIPE
+case $3 in *@*) ;; *) docker tag "$4" "$3" || exit ;; esac
+if old=$(docker container inspect --format '{{.Image}}' "$name" 2>/dev/null); then
+  docker rm --volumes "$holder" >/dev/null 2>&1
+  if [ "$1" = update_container ]; then
+    docker create --name "$holder" --label homelab.scratch=holder --network none --entrypoint true "$old" >/dev/null || exit
+  else
+    docker stop "$name" >/dev/null || exit
+  fi
+fi
+"$script" "$name" >/dev/null 2>&1
+docker rm --volumes "$holder" >/dev/null 2>&1
+true`
+
+/** Prints the name and the network mode of each container. */
+const NETWORK_MODES = `ids=$(docker ps --all --quiet) || exit
+[ -z "$ids" ] || docker container inspect --format '{{.Name}} {{.HostConfig.NetworkMode}}' $ids || true`
+
+const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit)" ] || printf '%s\\0' "$path"; done`
+
+/** True for a container that Unraid has created from a template. */
+export function isManaged(labels: unknown): boolean {
+  return (Object(labels) as Record<string, unknown>)['net.unraid.docker.managed'] === 'dockerman'
+}
+
+/** True for a volume that a container from a template would not get again. */
+export function isAnonymousVolume({volume = ''}: {readonly volume?: string | undefined}): boolean {
+  return /^[\da-f]{64}$/.test(volume)
+}
+
+/** The Unraid server whose containers are managed. */
+export interface Server {
+  readonly host: RemoteHost | undefined
+  readonly programs: Programs
+}
+
+export function findContainer(server: Server, name: string): Async<Container | undefined> {
+  return containersOn(server, [`name=${name}`]).map((containers) =>
+    containers.find((container) => container.name === name),
+  )
+}
+
+/** Fails with `conflict` if a container has no template, or several. */
+export function findTemplate(server: Server, name: string): Async<Template> {
+  return readTemplates(server.host, server.programs).andThen((templates) => {
+    const template = templateOf(name, templates)
+    return typeof template === 'string' ? err(cannotRecreate(name, template)) : ok(template)
+  })
+}
+
+/** Fails with `conflict` if Unraid could not create a container again with its data, or one that uses its network. */
+export function checkRecreatable(server: Server, name: string): Async<void> {
+  return safeTry(async function* () {
+    const container = yield* findContainer(server, name)
+    if (container === undefined) return ok()
+    yield* matchingTemplate(server, container)
+    for (const user of yield* networkUsers(server, container)) yield* checkRecreatable(server, user.container.name)
+    return ok()
+  })
+}
+
+/**
+ * Replaces a container by one from its template, and returns it. It may be running or stopped. Only Unraid's own scripts can do
+ * that, because they also add Tailscale hooks and routes. Fails with `task-failed`.
+ * @param script `update_container` pulls the image again, so the container may get a newer one than `imageId`
+ */
+export function recreateContainer(
+  server: Server,
+  {image, name}: Template,
+  imageId: string,
+  script: 'rebuild_container' | 'update_container',
+): Async<Container> {
+  return safeTry(async function* () {
+    const before = yield* findContainer(server, name)
+    // Between its steps, the script leaves no container, so an interruption waits for it.
+    const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.lasting())
+    yield* await server.programs.finish(running)
+    const after = yield* findContainer(server, name)
+    const isNewer = script === 'update_container' && after?.image !== before?.image
+    if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
+    // Otherwise, the next edit in the web interface would install the image unchecked.
+    if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
+    return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
+      hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
+    })
+  })
+}
+
+/** Starts a container if it is stopped. Unraid stops a rebuilt container that is not in the autostart list. */
+export function startContainer(server: Server, name: string): Async<unknown> {
+  return docker(server, 'start', name)
+}
+
+/**
+ * Gives the containers that use the network of another one their connection back, after that one was restarted or replaced.
+ * They keep their images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be created again.
+ */
+export function reconnectNetworkUsers(server: Server, name: string): Async<void> {
+  return safeTry(async function* () {
+    const owner = yield* findContainer(server, name)
+    if (owner?.status !== 'running') return ok()
+    for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
+      // Docker keeps restarting a container whose network is gone.
+      const isRunning = ['restarting', 'running'].includes(container.status)
+      if (isOrphan) {
+        yield* recreateContainer(
+          server,
+          yield* matchingTemplate(server, container),
+          container.image,
+          'rebuild_container',
+        )
+        yield* docker(server, isRunning ? 'start' : 'stop', container.name)
+      } else if (isRunning && Date.parse(container.startedAt) < Date.parse(owner.startedAt)) {
+        yield* docker(server, 'restart', container.name)
+      }
+
+      yield* reconnectNetworkUsers(server, container.name)
+    }
+
+    return ok()
+  })
+}
+
+/** Returns the template of a container, if it would create an equal one. */
+function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Container): Async<Template> {
+  const {host, programs} = server
+  const found = isManaged(labels) ? findTemplate(server, name) : err(cannotRecreate(name, 'Unraid did not create it'))
+  return safeTry(async function* () {
+    const template = yield* found
+    const drift = templateDrift(template, imageName, mounts)
+    if (drift !== undefined) return err(cannotRecreate(name, drift))
+    const volumes = mounts.filter((mount) => isAnonymousVolume(mount))
+    const filled =
+      volumes.length === 0 ? [] : yield* query(WITH_FILES, ['sh', ...volumes.map(({source}) => source)], host, programs)
+    const lost = volumes.find(({source}) => filled.includes(source))
+    if (lost === undefined) return ok(template)
+    const hint = `Copy the files from ${lost.source} to its appdata, and add a path for ${lost.destination} to its template`
+    return err({...cannotRecreate(name, `it would lose its files in ${lost.destination}`), hint})
+  })
+}
+
+/** Docker records the ID of the network's owner. Once that container is gone, only the template of an orphan still names it. */
+function networkUsers(
+  server: Server,
+  owner: Container,
+): Async<{readonly container: Container; readonly isOrphan: boolean}[]> {
+  return safeTry(async function* () {
+    const lines = trimmedLines(yield* await runDocker(NETWORK_MODES, [], server.host, server.programs))
+    const joined = new Map(
+      lines.flatMap((line) => {
+        const [, name, target] = /^\/(\S+) container:(\S+)$/.exec(line) ?? []
+        return name === undefined ? [] : [[name, target!] as const]
+      }),
+    )
+    if (joined.size === 0) return ok([])
+    const containers = yield* containersOn(server)
+    const templates = yield* readTemplates(server.host, server.programs)
+    const users = containers.flatMap((container) => {
+      const target = joined.get(container.name)
+      if (target === undefined || container.id === owner.id) return []
+      const present = containers.find(({id, name}) => id.startsWith(target) || name === target)
+      if (present !== undefined) return present.id === owner.id ? [{container, isOrphan: false}] : []
+      const isNamed = templates.some(({name, networkOwner}) => name === container.name && networkOwner === owner.name)
+      return isNamed ? [{container, isOrphan: true}] : []
+    })
+    return ok(users)
+  })
+}
+
+function containersOn(server: Server, filters: readonly string[] = []): Async<Container[]> {
+  return new ResultAsync(inspectContainers(filters, server.host, server.programs))
+}
+
+function docker(server: Server, ...args: readonly string[]): Async<string> {
+  return new ResultAsync(server.programs.run({command: 'docker', args, host: server.host}))
+}
+
+function cannotRecreate(name: string, reason: string): Failure {
+  return failure('conflict', `Unraid cannot create the container ${name} again: ${reason}`, {
+    hint: `Make sure that ${name} has exactly one template, and apply it once on the Docker page of Unraid`,
+  })
+}

@@ -1,0 +1,83 @@
+import {isWithin} from '../paths.js'
+import type {ServerState} from './state.js'
+
+/** Joins the folders of the same name on all disks and pools. `/mnt/user0` does the same without the pools. */
+const SHARES = '/mnt/user'
+const MERGED = ['user', 'user0']
+/** The mount points of the Unassigned Devices plugin, which belong to no share. */
+const UNASSIGNED = ['addons', 'disks', 'remotes', 'rootshare']
+
+/** Splits a path on a share into its mount point below /mnt, and the rest: `cache` and `/appdata/plex`. */
+function split(path: string): {readonly mount: string; readonly rest: string} | undefined {
+  const [, mount, rest = ''] = /^\/mnt\/([^/]+)(\/.*)?$/s.exec(path) ?? []
+  return mount === undefined || UNASSIGNED.includes(mount) ? undefined : {mount, rest}
+}
+
+/** Returns the path below /mnt/user for a path on any disk or pool. Other paths are returned unchanged. */
+export function sharePath(path: string): string {
+  const parts = split(path)
+  return parts === undefined ? path : SHARES + parts.rest
+}
+
+export function isOnShare(path: string): boolean {
+  return split(path) !== undefined
+}
+
+/** True for a path that shows the files of several disks. */
+export function isMerged(path: string): boolean {
+  return MERGED.includes(split(path)?.mount ?? '')
+}
+
+/**
+ * Returns the mount point of a path on a pool or disk that is not mounted. Unraid keeps /mnt in memory, so files that are written
+ * there are lost at the next boot.
+ * @param mounted the mount points of the server, which include filesystems that Unraid does not manage
+ */
+export function missingMount(
+  path: string,
+  {disks}: Pick<ServerState, 'disks'>,
+  mounted: readonly string[],
+): string | undefined {
+  const mount = split(path)?.mount
+  if (mount === undefined || MERGED.includes(mount)) return undefined
+  const point = `/mnt/${mount}`
+  const isManaged = disks.some(({fsStatus, slot}) => slot === mount && fsStatus === 'Mounted')
+  const isOther = mounted.some((other) => isWithin(other, point) && isWithin(path, other))
+  return isManaged || isOther ? undefined : point
+}
+
+/** Returns the mount points of the disks and pools that cannot be mounted, and that may hold files of the paths. */
+export function unreadableMounts(paths: readonly string[], {disks}: Pick<ServerState, 'disks'>): string[] {
+  return disks
+    .filter(({fsStatus = ''}) => /^unmountable/i.test(fsStatus))
+    .filter(({slot}) => paths.some((path) => isMerged(path) || split(path)?.mount === slot))
+    .map(({slot}) => `/mnt/${slot}`)
+}
+
+/** Returns the same path on each disk and pool of a server, and in both merged views. */
+export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): string[] {
+  const parts = split(path)
+  if (parts === undefined) return [path]
+  const slots = disks.filter(({fsStatus, type}) => type !== 'Flash' && fsStatus !== undefined).map(({slot}) => slot)
+  return [...new Set([parts.mount, ...MERGED, ...slots])].map((mount) => `/mnt/${mount}${parts.rest}`)
+}
+
+/**
+ * Returns the paths whose files another of the paths shows under a second name, each with that other path. Two disks with the same
+ * folder have different files. Of two equal paths, the merged one is kept, because it shows more.
+ */
+export function duplicatePaths(paths: readonly string[]): Map<string, string> {
+  const rank = (path: string): number => MERGED.toReversed().indexOf(split(path)!.mount)
+  const shows = (outer: string, inner: string): boolean =>
+    split(outer)!.mount !== split(inner)!.mount &&
+    (isMerged(outer) || isMerged(inner)) &&
+    isWithin(sharePath(inner), sharePath(outer)) &&
+    (sharePath(inner) !== sharePath(outer) || rank(outer) > rank(inner))
+  const onShares = paths.filter((path) => isOnShare(path))
+  return new Map(
+    onShares.flatMap((inner) => {
+      const outer = onShares.find((other) => shows(other, inner))
+      return outer === undefined ? [] : [[inner, outer] as const]
+    }),
+  )
+}

@@ -1,0 +1,99 @@
+import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {query} from '../paths.js'
+import {addressOf, type Programs, type RemoteHost} from '../program.js'
+import {parseIni, type IniSection} from './ini.js'
+
+export const STATE_FOLDER = '/var/local/emhttp'
+
+/** Reading these files wakes no disk. `var.ini` also holds the token of the web interface, so only some keys leave the server. */
+const READ = `cd ${STATE_FOLDER} 2>/dev/null || exit 0
+grep -sE '^(mdState|fsState|startMode|mdResyncPos|sbSync[A-Za-z0-9]*)=' var.ini; printf '\\0'
+grep -sE '^(\\[|(id|idSb|type|status|numErrors|fsStatus)=)' disks.ini; printf '\\0'`
+
+/** A slot of the array or of a pool that has a disk, or should have one. */
+export interface Disk {
+  /** `parity`, `disk1`, `cache2` */
+  readonly slot: string
+  /** Model and serial number. */
+  readonly id: string
+  /** `Parity`, `Data`, `Cache` or `Flash`. */
+  readonly type: string
+  /** `DISK_OK`, `DISK_DSBL` and so on. */
+  readonly status: string
+  readonly errors: number
+  /** Absent for parity disks, and for all disks of a pool except the first. */
+  readonly fsStatus: string | undefined
+}
+
+export interface ParityCheck {
+  readonly state: 'cancelled' | 'completed' | 'failed' | 'never' | 'running'
+  readonly errors: number
+}
+
+export interface ServerState {
+  /** Shares, containers and VMs exist only while the array is `started`. */
+  readonly array: 'in maintenance mode' | 'started' | 'stopped'
+  readonly disks: readonly Disk[]
+  readonly parityCheck: ParityCheck
+}
+
+/** Reads the state files of an Unraid server. Fails with `unreachable` if it is offline, and with `not-found` without the files. */
+export function readServerState(host: RemoteHost | undefined, programs: Programs): ResultAsync<ServerState, Failure> {
+  return query(READ, [], host, programs).andThen(([variables = '', disks = '']) =>
+    parseServerState(variables, disks).mapErr((failed) => ({
+      ...failed,
+      message: `cannot read the state of Unraid on ${addressOf(host)}: ${failed.message}`,
+    })),
+  )
+}
+
+/** Parses the texts of `var.ini` and `disks.ini`. Fails with `not-found` if one is missing, or is just being written. */
+export function parseServerState(variablesText: string, disksText: string): Result<ServerState, Failure> {
+  const variables = parseIni(variablesText).get('')!
+  const slots = [...parseIni(disksText)].filter(([slot]) => slot !== '')
+  if (!variables.has('mdState') || slots.length === 0) {
+    return fail('not-found', `the files in ${STATE_FOLDER} are missing or incomplete`, {
+      hint: 'Check that the host runs Unraid, and that it has finished booting',
+    })
+  }
+
+  const isStarted = variables.get('mdState') === 'STARTED' && variables.get('fsState') === 'Started'
+  const mode = variables.get('startMode') === 'Maintenance' ? 'in maintenance mode' : 'started'
+  return ok({
+    array: isStarted ? mode : 'stopped',
+    // The counters in var.ini are useless, because they count an empty second parity slot as a disabled disk.
+    disks: slots.map(([slot, values]) => diskOf(slot, values)).filter((disk) => !isEmptySlot(disk)),
+    parityCheck: parityCheckOf(variables),
+  })
+}
+
+function diskOf(slot: string, values: IniSection): Disk {
+  return {
+    slot,
+    // `idSb` names the disk that is assigned to the slot, even if it is missing.
+    id: values.get('idSb') || (values.get('id') ?? ''),
+    type: values.get('type') ?? '',
+    status: values.get('status') ?? '',
+    errors: Number(values.get('numErrors')) || 0,
+    fsStatus: values.get('fsStatus'),
+  }
+}
+
+/** Unraid also marks an unused parity slot as disabled. In a data slot, that status means that the disk is emulated. */
+function isEmptySlot({id, status, type}: Disk): boolean {
+  return status === 'DISK_NP' || (status === 'DISK_NP_DSBL' && type === 'Parity' && id === '')
+}
+
+const CANCELLED = -4
+
+function parityCheckOf(variables: IniSection): ParityCheck {
+  const number = (key: string): number => Number(variables.get(key)) || 0
+  const errors = number('sbSyncErrs')
+  if (number('mdResyncPos') > 0) return {state: 'running', errors}
+  if (number('sbSynced') === 0) return {state: 'never', errors}
+  if (number('sbSyncExit') === CANCELLED) return {state: 'cancelled', errors}
+  if (number('sbSyncExit') !== 0) return {state: 'failed', errors}
+  // A check that has just begun has neither a position nor an end.
+  return {state: number('sbSynced2') === 0 ? 'running' : 'completed', errors}
+}

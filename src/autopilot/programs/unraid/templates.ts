@@ -1,0 +1,95 @@
+import {posix} from 'node:path'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {query} from '../paths.js'
+import type {Programs, RemoteHost} from '../program.js'
+
+export const TEMPLATES = '/boot/config/plugins/dockerMan/templates-user'
+
+/** Prints the path and the text of each template. Like Unraid, it searches subfolders, and skips hidden files. */
+const PRINT = `[ -d "$0" ] || exit 0
+find "$0" -type f -name '*.xml' ! -name '.*' -size -1024k -exec sh -c 'for file; do
+  printf "%s\\0" "$file" && tr -d "\\000" <"$file" && printf "\\0" || exit
+done' sh {} +`
+
+const IMAGE = /^\w[\w.:/@-]*$/
+
+/** The settings from which Unraid creates a container. */
+export interface Template {
+  /** Relative to `TEMPLATES`. */
+  readonly file: string
+  /** May contain passwords. */
+  readonly text: string
+  /** The name of the container, which may differ from that of the file. */
+  readonly name: string
+  readonly image: string
+  /** The name of the container whose network this one uses. */
+  readonly networkOwner: string | undefined
+  /** The path on the host for each path in the container. */
+  readonly paths: ReadonlyMap<string, string>
+}
+
+/** Returns the valid templates of a server. Fails with `unreachable` if it is offline. */
+export function readTemplates(host: RemoteHost | undefined, programs: Programs): ResultAsync<Template[], Failure> {
+  return safeTry(async function* () {
+    const records = yield* query(PRINT, [TEMPLATES], host, programs)
+    const templates: Template[] = []
+    for (let index = 0; index + 1 < records.length; index += 2) {
+      const template = await parseTemplate(posix.relative(TEMPLATES, records[index]!), records[index + 1]!)
+      if (template !== undefined) templates.push(template)
+    }
+
+    return ok(templates)
+  })
+}
+
+/** Returns undefined for a text that is not a template. The reason is dropped, because it could quote a password. */
+export async function parseTemplate(file: string, text: string): Promise<Template | undefined> {
+  const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
+  try {
+    const document = new DOMParser({onError: onErrorStopParsing}).parseFromString(text.trimStart(), 'text/xml')
+    const field = (tag: string): string => document.getElementsByTagName(tag).item(0)?.textContent?.trim() ?? ''
+    const paths = [...document.getElementsByTagName('Config')]
+      .filter((config) => config.getAttribute('Type') === 'Path')
+      .map((config) => [config.getAttribute('Target'), config.textContent || config.getAttribute('Default')])
+      .flatMap(([target, source]) =>
+        target && source?.startsWith('/') ? [[resolved(target), resolved(source)] as const] : [],
+      )
+    const [, joined] = /--net(?:work)?[= ]+["']?container:([\w.-]+)/.exec(field('ExtraParams')) ?? []
+    const networkOwner = joined ?? /^container:(.+)$/.exec(field('Network'))?.[1]
+    const image = field('Repository')
+    return IMAGE.test(image) ? {file, text, name: field('Name'), image, networkOwner, paths: new Map(paths)} : undefined
+  } catch {
+    return undefined
+  }
+}
+
+const resolved = (path: string): string => posix.resolve('/', path)
+
+/** Returns the template of a container, or the reason why it has none. */
+export function templateOf(name: string, templates: readonly Template[]): Template | string {
+  const [template, second] = templates.filter((candidate) => candidate.name === name)
+  if (template === undefined) return `${name} has no valid template in ${TEMPLATES}`
+  // Unraid takes whichever it finds first.
+  return second === undefined ? template : `${name} has several templates in ${TEMPLATES}`
+}
+
+/** Returns how a container from the template would differ from one with this image name and these mounts, if it would. */
+export function templateDrift(
+  {image, name, paths, text}: Template,
+  imageName: string,
+  mounts: readonly {readonly destination: string; readonly source: string; readonly volume?: string | undefined}[],
+): string | undefined {
+  const untagged = (reference: string): string => reference.replace(/:latest$/, '')
+  if (untagged(image) !== untagged(imageName))
+    return `the template of ${name} names the image ${image}, not ${imageName}`
+  for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
+    const planned = paths.get(resolved(destination)) ?? resolved(source)
+    if (planned !== resolved(source)) return `the template of ${name} mounts ${planned} instead of ${source}`
+    // A mount may also come from `ExtraParams`. Those that Unraid adds by itself are not below /mnt.
+    const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
+    if (!isMentioned && source.startsWith('/mnt/')) return `the template of ${name} does not mount ${source}`
+  }
+
+  return undefined
+}

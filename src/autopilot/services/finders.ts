@@ -1,0 +1,28 @@
+import {ok, safeTry} from 'neverthrow'
+import {trimmedLines} from '../../domain/text/lines.js'
+import type {Async} from '../catalog/payload.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+import type {Found, ServiceKind} from './kind.js'
+
+export type TypedFound = Found & {readonly type: string}
+
+/** Finds the services of some kinds on a host. Their scripts run as one, in the given order. */
+export function findServices(
+  kinds: readonly ServiceKind[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<TypedFound[]> {
+  return safeTry(async function* () {
+    const script = kinds.flatMap(({finder}) => finder?.script ?? []).join('\n')
+    const printed = yield* await programs.run({command: 'sh', args: ['-c', script], host})
+    const services: TypedFound[] = []
+    for (const line of trimmedLines(printed)) {
+      const [, type = '', place = ''] = /^(\w+) +(.*)$/.exec(line) ?? []
+      const finder = kinds.find((kind) => kind.type === type)?.finder
+      const found = finder === undefined ? [] : yield* finder.read(place, host, programs)
+      services.push(...found.map((service) => ({type, ...service})))
+    }
+
+    return ok(services)
+  })
+}

@@ -1,0 +1,110 @@
+import {posix} from 'node:path'
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Async} from '../../catalog/payload.js'
+import {discoverApplications, hasData, type DiscoveredApplication} from '../../programs/docker/discovery.js'
+import {isWithin, outermost, query} from '../../programs/paths.js'
+import {addressOf, type Programs, type RemoteHost} from '../../programs/program.js'
+import {readComposePlugin, type PluginProject} from '../../programs/unraid/compose-plugin.js'
+import {parseIni} from '../../programs/unraid/ini.js'
+import {readServerState} from '../../programs/unraid/state.js'
+import {toService} from '../compose.js'
+import {findServices} from '../finders.js'
+import type {Found} from '../kind.js'
+import {libvirt} from '../libvirt.js'
+import {storage} from './storage.js'
+
+/** The programs of Docker and libvirt are always installed, and fail if their service is turned off. */
+const SETTINGS = `cd /boot/config && grep -shE '^(DOCKER_ENABLED|SERVICE|DOMAINDIR)=' docker.cfg domain.cfg; printf '\\0'`
+const DISK_FILES = `virsh --connect qemu:///system --quiet domblklist --domain "$0" --inactive --details |
+  sed -n 's|^ *file  *disk  *[^ ]*  *\\(/.*\\)|\\1|p'; printf '\\0'`
+
+/** Returns an Unraid server and everything that runs on it. Fails with `refused` unless its array is started. */
+export function discoverServer(name: string, host: RemoteHost | undefined, programs: Programs): Async<Found[]> {
+  return safeTry(async function* () {
+    const {array} = yield* readServerState(host, programs)
+    if (array !== 'started') {
+      return fail('refused', `cannot find the containers and VMs on ${addressOf(host)}: its array is ${array}`, {
+        hint: 'Start the array, then run the same command again',
+      })
+    }
+
+    const [text = ''] = yield* query(SETTINGS, [], host, programs)
+    const settings = parseIni(text).get('')!
+    const applications = settings.get('DOCKER_ENABLED') === 'yes' ? yield* dockerServices(name, host, programs) : []
+    const folder = settings.get('DOMAINDIR') || '/mnt/user/domains'
+    const machines = settings.get('SERVICE') === 'enable' ? yield* virtualMachines(name, folder, host, programs) : []
+    return ok([{name}, ...applications, ...machines])
+  })
+}
+
+function dockerServices(server: string, host: RemoteHost | undefined, programs: Programs): Async<Found[]> {
+  return safeTry(async function* () {
+    const applications = yield* discoverApplications(host, programs)
+    const {projects, projectsFolder} = yield* readComposePlugin(host, programs)
+    const isPlugin = ({containers}: DiscoveredApplication, {invocation}: PluginProject): boolean =>
+      containers[0]?.project === invocation.name
+    const others = applications.filter((application) => !projects.some((project) => isPlugin(application, project)))
+    const ofPlugin = projects.map((project) => {
+      const {folder, name} = project.invocation
+      const containers = applications.find((application) => isPlugin(application, project))?.containers ?? []
+      return {name, settings: {compose: folder, project: name}, containers}
+    })
+    // Projects that are added later would otherwise be in no backup.
+    const isElsewhere = projects.length > 0 && !isWithin(projectsFolder, '/boot')
+    const folder = {name: `${server}-compose`, type: 'host', options: {backup_paths: [projectsFolder]}}
+    return ok([
+      ...[...ofPlugin, ...others].map((application) => dockerService(application)),
+      ...(isElsewhere ? [folder] : []),
+    ])
+  })
+}
+
+/** Returns the service that `init` proposes for a container or a Compose project. */
+export function dockerService(application: DiscoveredApplication): Found {
+  const {containers, name, settings} = application
+  const found = toService(application)
+  const folder = 'compose' in settings ? settings.compose : undefined
+  const mounts = containers.flatMap((container) => container.mounts)
+  const foreign = storage
+    .sharedMounts(name, mounts)
+    .filter((source) => folder === undefined || !isWithin(source, folder))
+  const own = mounts.filter(({source}) => !foreign.includes(posix.resolve(source)))
+  const hasAppdata = folder !== undefined || hasData({mounts: own})
+  // A container without appdata keeps its data wherever it writes, whatever that folder is called.
+  const written = mounts
+    .filter(({isReadOnly, type}) => type === 'bind' && !isReadOnly)
+    .map(({source}) => posix.resolve(source))
+    .filter((source) => isWithin(source, '/mnt') && !storage.isOverview(source))
+  const shared = hasAppdata ? foreign : foreign.filter((source) => !written.includes(source))
+  const isStateless = !hasAppdata && written.length === 0
+  const options = {
+    ...found.options,
+    ...(containers.length === 0 && {health_checks: []}),
+    ...(isStateless && {backup: false}),
+    ...(shared.length > 0 && {exclude_mounts: shared}),
+  }
+  const note = `not backed up, because it does not look like appdata: ${shared.join(', ')}`
+  return {...found, type: 'docker', options, ...(shared.length > 0 && {note})}
+}
+
+/** A deleted VM is restored only into known folders, so those of its disks are recorded now. */
+function virtualMachines(
+  server: string,
+  domainFolder: string,
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<Found[]> {
+  return safeTry(async function* () {
+    const machines: Found[] = []
+    for (const machine of yield* findServices([libvirt], host, programs)) {
+      const [disks = ''] = yield* query(DISK_FILES, [machine.name], host, programs)
+      const folders = [posix.resolve('/', domainFolder), ...trimmedLines(disks).map((file) => posix.dirname(file))]
+      machines.push({...machine, options: {...machine.options, backup_paths: outermost(folders)}})
+    }
+
+    // Unraid keeps its own list of snapshots in libvirt.img, which is mounted there.
+    return ok([...machines, {name: `${server}-libvirt`, type: 'host', options: {backup_paths: ['/etc/libvirt']}}])
+  })
+}

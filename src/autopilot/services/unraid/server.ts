@@ -1,0 +1,108 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import {checkRecreatable} from '../../programs/unraid/containers.js'
+import {duplicatePaths} from '../../programs/unraid/shares.js'
+import {readServerState, STATE_FOLDER} from '../../programs/unraid/state.js'
+import type {Limitation} from '../../settings/limitation.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {onArray, requireArray} from '../../sources/unraid/array.js'
+import {bootDevice, bootFiles, diskAssignments} from '../../sources/unraid/boot-device.js'
+import {destinationFolders} from '../../sources/unraid/destinations.js'
+import {pluginProject, reconnect, withUnraidDefinitions} from '../../sources/unraid/docker.js'
+import {compose} from '../compose.js'
+import {fromFiles, type ServiceKind} from '../kind.js'
+import {fileSettings} from '../paths.js'
+import {discoverServer} from './discovery.js'
+import {storage} from './storage.js'
+
+const {exclude, host, post, pre, volatile} = fileSettings
+
+/** An Unraid server. Its containers, VMs and shares are ordinary services with the same `host`. */
+export const unraid: ServiceKind = {
+  type: 'unraid',
+  description:
+    'An Unraid server. The backup of an `unraid` service contains the boot device. The built-in health check tests the array, each disk and the last parity check. All other services with the same `host` depend on the `unraid` service.',
+  settings: {exclude, host, post, pre, volatile},
+  withoutFiles: 'add a second service of type generic',
+  system: {
+    recoveryHint:
+      'Copy the config folder to a new boot device, without super.dat and pools. Then assign the disks as the recovery kit lists them',
+  },
+  checks: () => [{type: 'unraid'}],
+  finder: {
+    // The server finds its own containers and VMs, so the scripts of the other kinds must not run.
+    script: `if [ -f ${STATE_FOLDER}/var.ini ]; then echo "unraid $(uname -n)"; exit; fi`,
+    read: (name, address, programs) => discoverServer(name.toLowerCase(), address, programs),
+  },
+  layout: bootFiles,
+  source: bootDevice,
+  kitNotes: (service, programs) =>
+    diskAssignments(service, programs).map((lines) => [
+      `On ${service.name}, do not reuse an old super.dat. Assign the disks by their serial numbers:`,
+      ...lines,
+    ]),
+  limitations: serverLimitations,
+  platform: {storage, adapt: (kind) => needingArray(kind === compose ? managedDocker : kind)},
+}
+
+/** Docker services, with the templates of Unraid and the projects of its Compose plugin. */
+const managedDocker: ServiceKind = {
+  ...compose,
+  ...fromFiles(withUnraidDefinitions(compose.layout!)),
+  checkHost: (service, {programs}) => pluginProject(service, programs),
+  power: async (change, service, autopilot) =>
+    safeTry(async function* () {
+      yield* await compose.power!(change, service, autopilot)
+      return change === 'start' ? reconnect(service, autopilot.programs) : ok()
+    }),
+  limitations({container, host: address, update}, {programs}) {
+    if (container === undefined || update?.strategy !== 'unraid') return okAsync([])
+    return checkRecreatable({host: address, programs}, container)
+      .map((): Limitation[] => [])
+      .orElse((failed) =>
+        failed.kind === 'conflict'
+          ? ok([{feature: 'rollback' as const, text: failed.message, remedy: failed.hint!}])
+          : err(failed),
+      )
+  },
+}
+
+/** Shares, containers and VMs exist only while the array is started. */
+function needingArray(kind: ServiceKind): ServiceKind {
+  const {layout, power} = kind
+  const files = layout?.hasDiskImages === true ? undefined : layout
+  const checkHost: NonNullable<ServiceKind['checkHost']> = (service, autopilot) =>
+    requireArray(service, autopilot.programs).andThen(() => kind.checkHost?.(service, autopilot) ?? ok())
+  return {
+    ...kind,
+    checkHost,
+    source: (service, autopilot) => onArray(service, (adjusted) => kind.source(adjusted, autopilot), files, autopilot),
+    ...(power !== undefined && {
+      power: (change, service, autopilot) =>
+        checkHost(service, autopilot).andThen(
+          () => new ResultAsync(Promise.resolve(power(change, service, autopilot))),
+        ),
+    }),
+    limitations(service, autopilot) {
+      const twice = [...duplicatePaths(service.paths)].map(([inner, outer]): Limitation => ({
+        feature: 'restore',
+        text: `${inner} and ${outer} are the same files, so they cannot be restored in place together`,
+        remedy: `Remove ${inner} from backup_paths`,
+      }))
+      if (kind.limitations === undefined) return okAsync(twice)
+      const own = requireArray(service, autopilot.programs).andThen(() => kind.limitations!(service, autopilot))
+      return own.map((limitations) => [...limitations, ...twice])
+    },
+  }
+}
+
+function serverLimitations(service: ServiceSettings, {programs, settings}: Autopilot): Async<Limitation[]> {
+  const onlyHere: Limitation = {
+    feature: 'restore',
+    text: 'all backups are stored on its own shares, and would be lost with its array',
+    remedy: 'Add a destination on another machine to backup.copies',
+  }
+  const isOnlyHere = destinationFolders(service, settings).length === 1 + settings.copies.length
+  return readServerState(service.host, programs).map(() => (isOnlyHere ? [onlyHere] : []))
+}

@@ -1,0 +1,33 @@
+import {posix} from 'node:path'
+import {isSystemPath} from '../../programs/docker/compose-project.js'
+import {sharePath} from '../../programs/unraid/shares.js'
+import type {MountedPath, StorageLayout} from '../../settings/platform.js'
+
+/** The folders that hold all shares, or the data of all containers. */
+const OVERVIEW = /^\/mnt(?:\/[^/]+|\/user\/appdata)?$/
+/** Where images usually keep their settings and databases. */
+const STATE_FOLDER = /^\/(?:config|data\/db|var\/lib\/.+)$/
+
+export const storage: StorageLayout = {
+  canonicalPath: sharePath,
+  isOverview,
+  sharedMounts(application, mounts) {
+    const binds = mounts
+      .filter(({source, type}) => type === 'bind' && !isSystemPath(source))
+      .map((mount) => ({...mount, source: posix.resolve(mount.source)}))
+    const own = binds.filter((mount) => isOwnData(application, mount)).map(({source}) => source)
+    return [...new Set(binds.map(({source}) => source))].filter((source) => !own.includes(source)).sort()
+  },
+}
+
+function isOverview(path: string): boolean {
+  return OVERVIEW.test(sharePath(path))
+}
+
+function isOwnData(application: string, {destination, source}: MountedPath): boolean {
+  // Everything else is in memory, and is rebuilt at each boot.
+  if (!/^\/(?:mnt|boot)\//.test(source) || isOverview(source)) return false
+  const folders = source.toLowerCase().split('/').slice(2)
+  const isNamed = folders.some((folder) => folder.includes('appdata') || folder === application.toLowerCase())
+  return isNamed || STATE_FOLDER.test(destination)
+}

@@ -1,0 +1,174 @@
+import {errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RestoreRequest} from '../../catalog/restorer.js'
+import type {Source} from '../../catalog/source.js'
+import {arrayProblem} from '../../checks/unraid.js'
+import {isWithin, outermost, query} from '../../programs/paths.js'
+import {addressOf, type Programs} from '../../programs/program.js'
+import {
+  aliasesOf,
+  duplicatePaths,
+  isMerged,
+  isOnShare,
+  missingMount,
+  sharePath,
+  unreadableMounts,
+} from '../../programs/unraid/shares.js'
+import {readServerState, type ServerState} from '../../programs/unraid/state.js'
+import type {Component} from '../../settings/component.js'
+import {causedBy} from '../../settings/run.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import type {ServiceFiles} from '../kind.js'
+import {disksOf} from '../mounts.js'
+import {checkAssignments} from './boot-device.js'
+import {destinationFolders} from './destinations.js'
+
+const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit 2>/dev/null)" ] || printf '%s\\0' "$path"; done`
+
+/** Returns the state of the server of a service. Fails unless its array is started, and names the server as the cause. */
+export function requireArray({host, platform}: ServiceSettings, programs: Programs): Async<ServerState> {
+  const {server} = platform!
+  return readServerState(host, programs)
+    .andThen((state) => {
+      const problem = arrayProblem(state)
+      return problem === undefined ? ok(state) : fail('unreachable', problem, {hint: `Start the array of ${server}`})
+    })
+    .mapErr((failed) => (['not-found', 'unreachable'].includes(failed.kind) ? causedBy(server, failed) : failed))
+}
+
+/**
+ * Returns a source that touches the server only while its array is started, and that knows the several names of a share.
+ * @param files absent if the source does not read ordinary files
+ */
+export function onArray(
+  service: ServiceSettings,
+  sourceOf: (service: ServiceSettings) => Source,
+  files: ServiceFiles | undefined,
+  autopilot: Autopilot,
+): Source {
+  const {programs, settings} = autopilot
+  const plain = sourceOf(service)
+  const {databases, sandbox, survey} = plain
+  const destinations = files === undefined ? [] : destinationFolders(service, settings)
+
+  /** Excluding a folder of a share excludes it on every disk, and so does storing backups in it. */
+  function withAliases(state: ServerState): ServiceSettings {
+    const excluded = [...service.exclude.filter((pattern) => isWithin(pattern, '/mnt/user')), ...destinations]
+    return {
+      ...service,
+      exclude: [...new Set([...service.exclude, ...excluded.flatMap((path) => aliasesOf(path, state))])],
+    }
+  }
+
+  function whenStarted<T>(work: (source: Source, state: ServerState) => Async<T>): Async<T> {
+    return requireArray(service, programs).andThen((state) => work(sourceOf(withAliases(state)), state))
+  }
+
+  /** Fails with `config-invalid` if excluding the destinations would exclude a whole path of the service. */
+  function checkSeparate(): Async<void> {
+    if (files === undefined || destinations.length === 0) return okAsync()
+    return new ResultAsync(files.paths(service, programs)).andThen((paths) => {
+      const mixed = destinations.find((folder) => paths.some((path) => isWithin(sharePath(path), folder)))
+      if (mixed === undefined) return ok()
+      return fail('config-invalid', `cannot back up ${service.name}: its files are in the backup folder ${mixed}`, {
+        hint: 'Choose another backup folder in the config file',
+      })
+    })
+  }
+
+  /** A path on one pool or disk does not show the files that the mover has moved to another one. */
+  function leftOut(components: readonly Component[], state: ServerState): Async<Component[]> {
+    const roots = files === undefined ? [] : rootsOf(components)
+    const others = settings.services.filter(
+      (other) => other.backup && addressOf(other.host) === addressOf(service.host),
+    )
+    const covered = [...roots, ...others.flatMap(({paths}) => paths)].flatMap((path) =>
+      isMerged(path) ? aliasesOf(path, state) : path,
+    )
+    const known = [...covered, ...withAliases(state).exclude]
+    const candidates = roots
+      .filter((root) => isOnShare(root) && !isMerged(root))
+      .flatMap((root) => aliasesOf(root, state))
+      .filter((path) => !isMerged(path) && !known.some((folder) => isWithin(path, folder)))
+    const stray =
+      candidates.length === 0 ? okAsync([]) : query(WITH_FILES, ['sh', ...candidates], service.host, programs)
+    const inner = destinations.filter((folder) => roots.some((root) => isWithin(folder, sharePath(root))))
+    return stray.map((paths) => [
+      ...inner.map((name) => ({name, leftOut: 'it is a backup destination', isIntended: true as const})),
+      ...unreadableMounts(roots, state).map((name) => ({
+        name,
+        leftOut: 'it cannot be mounted, so any files of the service on it are missing',
+        remedy: 'repair its filesystem',
+      })),
+      ...paths.map((name) => ({
+        name,
+        leftOut: 'it is the same folder of the share on another disk',
+        remedy: `use ${sharePath(name)} as the path, or let the mover bring these files back`,
+      })),
+    ])
+  }
+
+  /** Fails with `refused` if a path is on a pool or disk that is not mounted. */
+  function checkMounted(paths: readonly string[], state: ServerState): Async<void> {
+    if (paths.every((path) => missingMount(path, state, []) === undefined)) return okAsync()
+    return disksOf(service.host, paths, programs).andThen(({mounted}) => {
+      const [missing] = paths.flatMap((path) => missingMount(path, state, mounted) ?? [])
+      if (missing === undefined) return ok()
+      return fail('refused', `nothing is mounted in ${missing}, so restored files would be lost at the next boot`, {
+        hint: 'Repair or create the pool or disk with that name, or restore with --to DIR',
+      })
+    })
+  }
+
+  function restoring<T>(request: RestoreRequest, work: (source: Source) => Async<T>): Async<T> {
+    if (request.target !== undefined) return work(plain)
+    const roots = files === undefined ? [] : rootsOf(request.backup.components ?? [])
+    const written = pathsWithin(roots, request.part?.path ?? '/')
+    const [[inner, outer] = []] = duplicatePaths(written)
+    if (inner === undefined) {
+      return checkAssignments(service, request, roots).andThen(() =>
+        whenStarted((source, state) => checkMounted(written, state).andThen(() => work(source))),
+      )
+    }
+
+    const hint = `Restore one of them: --in-place --path ${outer}`
+    return errAsync(
+      failure('refused', `${inner} and ${outer} are the same files, so restoring both could destroy them`, {hint}),
+    )
+  }
+
+  return {
+    ...plain,
+    check: (batch) => whenStarted((source) => checkSeparate().andThen(() => source.check(batch))),
+    ...(survey !== undefined && {survey: () => whenStarted((source) => source.survey!())}),
+    ...(databases !== undefined && {databases: () => whenStarted((source) => source.databases!())}),
+    ...(sandbox !== undefined && {sandbox: {...sandbox, prepare: () => whenStarted(() => sandbox.prepare())}}),
+    planRestore: (request) => restoring(request, (source) => source.planRestore(request)),
+    restore: (request, context) => restoring(request, (source) => source.restore(request, context)),
+    capture: (context, use) =>
+      whenStarted((source, state) =>
+        safeTry(async function* () {
+          yield* checkSeparate()
+          const result = await source.capture(context, use)
+          // If the array was stopped in the meantime, the shares have looked empty since then.
+          if (!autopilot.signal.aborted) yield* requireArray(service, programs)
+          const captured = yield* result
+          const more = yield* leftOut(captured.components, state)
+          return ok({...captured, components: [...captured.components, ...more]})
+        }),
+      ),
+  }
+}
+
+/** Returns the backed-up folders. An exclusive share is a symbolic link to its pool, so only the target counts. */
+function rootsOf(components: readonly Component[]): string[] {
+  const stored = components.filter(({database, leftOut, name}) => !leftOut && !database && name.startsWith('/'))
+  return outermost(stored.filter(({paths}) => paths === undefined).map(({name}) => name))
+}
+
+/** Returns the parts of the roots that are at or below a path. */
+function pathsWithin(roots: readonly string[], path: string): string[] {
+  return roots.some((root) => isWithin(path, root)) ? [path] : roots.filter((root) => isWithin(root, path))
+}

@@ -1,0 +1,66 @@
+import {errAsync, okAsync} from 'neverthrow'
+import {failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {RestoreRequest} from '../../catalog/restorer.js'
+import type {Source} from '../../catalog/source.js'
+import {isWithin} from '../../programs/paths.js'
+import type {Programs} from '../../programs/program.js'
+import {readServerState} from '../../programs/unraid/state.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {fileSource} from '../files.js'
+import type {ServiceFiles} from '../kind.js'
+import {checkPaths} from '../paths.js'
+
+const BOOT = '/boot'
+/** The version of Unraid from before the last upgrade. */
+const PREVIOUS_VERSIONS = ['/boot/previous', '/boot/prev']
+/** An older assignment may name a data disk as parity, which Unraid would then overwrite. */
+const ASSIGNMENTS = ['/boot/config/super.dat', '/boot/config/pools']
+
+export const bootFiles: ServiceFiles = {
+  // If the device has dropped off the bus, its mount point is an empty folder.
+  paths: async (service, programs) => checkPaths(service, [`${BOOT}/config`], programs).map(() => [BOOT]),
+  describe: (service, programs) =>
+    diskAssignments(service, programs).map((lines) => new Map([['disk-assignments.txt', `${lines.join('\n')}\n`]])),
+}
+
+/** Returns a line with the slot, the model and the serial number of each disk. Fails like `readServerState`. */
+export function diskAssignments({host}: ServiceSettings, programs: Programs): Async<string[]> {
+  return readServerState(host, programs).map(({disks}) => disks.map(({id, slot}) => `${slot}: ${id || 'missing'}`))
+}
+
+/** Backs up the boot device of an Unraid server. Only single files and folders can be restored in place. */
+export function bootDevice(service: ServiceSettings, autopilot: Autopilot): Source {
+  const source = fileSource({...service, exclude: [...service.exclude, ...PREVIOUS_VERSIONS]}, bootFiles, autopilot)
+  return {
+    ...source,
+    planRestore: (request) => checkAssignments(service, request, [BOOT]).andThen(() => source.planRestore(request)),
+    restore: (request, context) =>
+      checkAssignments(service, request, [BOOT]).andThen(() => source.restore(request, context)),
+  }
+}
+
+/**
+ * Fails with `refused` if a restore would overwrite the disk assignments.
+ * @param roots the paths in the backup
+ */
+export function checkAssignments(
+  {name}: ServiceSettings,
+  {part, target}: RestoreRequest,
+  roots: readonly string[],
+): Async<void> {
+  // FAT does not distinguish upper from lower case.
+  const overlaps = (file: string, path: string): boolean =>
+    isWithin(file, path.toLowerCase()) || isWithin(path.toLowerCase(), file)
+  const assignment = ASSIGNMENTS.find(
+    (file) => overlaps(file, part?.path ?? '/') && roots.some((path) => overlaps(file, path)),
+  )
+  if (target !== undefined || assignment === undefined) return okAsync()
+  const reason = `older disk assignments in ${assignment} could make Unraid overwrite a data disk`
+  return errAsync(
+    failure('refused', `cannot restore ${part?.path ?? `all of ${name}`} in place: ${reason}`, {
+      hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as the recovery kit lists them',
+    }),
+  )
+}

@@ -1,0 +1,42 @@
+import {posix} from 'node:path'
+import {isOnShare, sharePath} from '../../programs/unraid/shares.js'
+import {HERE, hostLocation, repositoryAddress, repositoryHost, shareServer} from '../../settings/location.js'
+import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../settings/settings.js'
+import {pathInShare} from '../../state/backup-folder.js'
+
+type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
+
+/** Returns the destinations that are on the shares of a service's server, as paths below /mnt/user. */
+export function destinationFolders(service: Pick<ServiceSettings, 'host'>, {backup, copies}: Destinations): string[] {
+  return [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => folderOnServer(service, settings) ?? [])
+}
+
+/**
+ * Returns the path below /mnt/user of a destination that the server provides over SFTP, NFS or SMB.
+ * @param locate returns the address of a local folder on a network share
+ */
+export function folderOnServer(
+  {host}: Pick<ServiceSettings, 'host'>,
+  settings: BackupSettings,
+  locate = pathInShare,
+): string | undefined {
+  const address = repositoryAddress(settings) ?? settings.root ?? ''
+  const [server, path] = address.startsWith('/') ? mountedFrom(address, locate(address)) : sftpFolder(address)
+  const namesOf = (name: string): readonly string[] => hostLocation(name.toLowerCase()).with
+  const own = host === undefined ? [HERE] : namesOf(host.destination.replace(/^.*@/, ''))
+  if (server === undefined || !namesOf(server).some((name) => own.includes(name))) return undefined
+  return isOnShare(path) ? sharePath(posix.resolve(path)) : undefined
+}
+
+type HostPath = readonly [server: string | undefined, path: string]
+
+function mountedFrom(folder: string, share: string | undefined): HostPath {
+  if (share === undefined) return ['localhost', folder]
+  const [, smbPath] = /^\/\/[^/]+(\/.*)$/.exec(share) ?? []
+  return [shareServer(share), smbPath === undefined ? share.slice(share.indexOf(':/') + 1) : `/mnt/user${smbPath}`]
+}
+
+function sftpFolder(repository: string): HostPath {
+  const [, path] = /^sftp:(?:\/\/[^/]+\/|[^/]*:)(\/.*)$/.exec(repository) ?? []
+  return path === undefined ? [undefined, ''] : [repositoryHost(repository), path]
+}

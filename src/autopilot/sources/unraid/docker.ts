@@ -1,0 +1,154 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import type {Async} from '../../catalog/payload.js'
+import {recall, remember} from '../../programs/docker/compose-memory.js'
+import {outermost} from '../../programs/paths.js'
+import type {Programs} from '../../programs/program.js'
+import {readComposePlugin, type PluginProject} from '../../programs/unraid/compose-plugin.js'
+import {
+  findContainer,
+  isAnonymousVolume,
+  isManaged,
+  reconnectNetworkUsers,
+  recreateContainer,
+} from '../../programs/unraid/containers.js'
+import {duplicatePaths} from '../../programs/unraid/shares.js'
+import {templateDrift} from '../../programs/unraid/templates.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {isOutdated, recreateContainers, type Recreate} from '../docker/create.js'
+import {docker, readDefinitions} from '../docker/definitions.js'
+import {realPaths} from '../docker/describe.js'
+import {dockerRestore} from '../docker/restore.js'
+import type {ServiceFiles} from '../kind.js'
+import {
+  currentTemplate,
+  DEFINITION_FILE,
+  describeDefinition,
+  readDefinition,
+  writeDefinition,
+  type Definition,
+} from './definition.js'
+
+/** Extends the backup and the restore of Docker services with what Unraid and its Compose plugin know about them. */
+export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
+  const restore = dockerRestore(({container}, metadata, programs) =>
+    container === undefined
+      ? okAsync(recreateContainers)
+      : readDefinition(container, metadata, programs).map((definition) =>
+          definition === undefined ? recreateContainers : fromTemplate(definition),
+        ),
+  )
+
+  function paths(service: ServiceSettings, programs: Programs): Async<readonly string[]> {
+    return safeTry(async function* () {
+      const project = yield* pluginProject(service, programs)
+      const own = yield* await files.paths(service, programs)
+      const folders =
+        project === undefined ? [] : (yield* realPaths([project.folder], {host: service.host, programs})).values()
+      const all = outermost([...own, ...folders])
+      const duplicates = duplicatePaths(all)
+      return ok(all.filter((path) => !duplicates.has(path)))
+    })
+  }
+
+  const extended: ServiceFiles = {
+    ...files,
+    ...restore,
+    paths: async (service, programs) => paths(service, programs),
+
+    // The plugin's folder is on the boot device by default, where a backup alone may not choose to write.
+    async restorable(service, programs) {
+      const current = paths(service, programs)
+      if (service.compose === undefined) return current
+      const known = await current.unwrapOr([])
+      return readComposePlugin(service.host, programs).map(({projectsFolder}) => [...known, projectsFolder])
+    },
+
+    describe: (service, programs) =>
+      safeTry(async function* () {
+        const described = new Map(yield* restore.describe!(service, programs))
+        const {container, host} = service
+        const definition = container === undefined ? undefined : yield* describeDefinition({host, programs}, container)
+        return ok(definition === undefined ? described : described.set(DEFINITION_FILE, definition))
+      }),
+
+    async warnings(service, programs) {
+      const {container, host} = service
+      const warnings = (await files.warnings?.(service, programs)) ?? []
+      const template =
+        container === undefined ? undefined : await currentTemplate({host, programs}, container).unwrapOr(undefined)
+      return typeof template === 'string' ? [...warnings, `the backup has no template: ${template}`] : warnings
+    },
+
+    prepareRestore: (service, backup, programs) =>
+      restore.prepareRestore!.call(extended, service, backup, programs).map((steps) => ({
+        ...steps,
+        start: () =>
+          steps.start().andThen((warnings) =>
+            reconnect(service, programs)
+              .map(() => warnings)
+              .orElse(({message}) => ok([...warnings, `another container has lost its network: ${message}`])),
+          ),
+      })),
+  }
+  return extended
+}
+
+/** Reconnects the containers that use the network of a service's container. Compose does that for its own projects. */
+export function reconnect({container, host}: ServiceSettings, programs: Programs): Async<void> {
+  return container === undefined ? okAsync() : reconnectNetworkUsers({host, programs}, container)
+}
+
+/**
+ * Returns the project of the Compose plugin that a service means, if there is one. A project that was never seen running has no
+ * containers to tell its options, so those of the plugin are recorded instead.
+ */
+export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
+  const {compose: path, host, project: name} = service
+  if (path === undefined) return okAsync(undefined)
+  return readComposePlugin(host, programs).map(({projects}) => {
+    const project = projects.find(({invocation}) =>
+      name === undefined ? invocation.folder === path : invocation.name === name,
+    )
+    const location = {path, host, project: name}
+    if (project !== undefined && recall(location, programs).invocation === undefined)
+      remember(location, {invocation: project.invocation}, programs)
+    return project
+  })
+}
+
+/** Lets Unraid create the container. If its template would not give the recorded container, Docker's record is used after all. */
+function fromTemplate(definition: Definition): Recreate {
+  const {template} = definition
+  return (record, images, server) =>
+    safeTry(async function* () {
+      const recorded = record.containers[0]!
+      const {image, mounts, name} = recorded
+      const warnings = yield* writeDefinition(server, definition)
+      const withoutUnraid = (reason: string): Async<string[]> =>
+        recreateContainers(record, images, server).map((more) => [
+          ...warnings,
+          `${name} was created from Docker's record instead of its template, because ${reason}`,
+          ...more,
+        ])
+
+      const present = yield* findContainer(server, name)
+      const [current] = yield* readDefinitions(present === undefined ? [] : [present], server)
+      if (present !== undefined && !isOutdated(present, current!, record, images))
+        return recreateContainers(record, images, server).map(() => warnings)
+
+      if (present !== undefined && !isManaged(present.labels))
+        return withoutUnraid('Unraid would delete the present container')
+      if (mounts.some((mount) => isAnonymousVolume(mount))) return withoutUnraid('it has an anonymous volume')
+      const drift = templateDrift(template, image.name, mounts)
+      if (drift !== undefined) return withoutUnraid(drift)
+
+      const created = await recreateContainer(server, template, images.get(image.id)!, 'rebuild_container')
+      if (created.isErr()) return withoutUnraid(created.error.message)
+      const lost = mounts.find(
+        ({destination}) => !created.value.mounts.some((mount) => mount.destination === destination),
+      )
+      if (lost === undefined) return ok(warnings)
+      yield* docker(['rm', '--force', created.value.id], server)
+      return withoutUnraid(`the template does not mount ${lost.source}`)
+    })
+}

@@ -24,7 +24,7 @@ export const libvirt: ServiceKind = {
     'A libvirt virtual machine. The backup of a libvirt VM contains the domain definition, the disks, the UEFI variables and the TPM state. The built-in health check tests that the VM is running.',
   settings: {
     domain: optional(
-      z.string().check(z.regex(/^[^\s/-][^\s/]*$/)),
+      z.string().check(z.regex(/^[^\s/-][^\s/]*(?: +[^\s/]+)*$/)),
       'Name of the libvirt domain, as `virsh list` shows it. Default: the name of the service.',
     ),
     backup_paths: optional(

@@ -35,6 +35,7 @@ const TEXT = {offset: 65_536, length: 512}
 export interface DomainOptions {
   readonly disk: string
   readonly format?: 'qcow2' | 'raw'
+  readonly firmware?: 'efi'
   readonly os?: string
   readonly devices?: string
 }
@@ -103,11 +104,11 @@ export class LibvirtTestHost {
     fs.truncateSync(this.inside(file), sizeBytes)
   }
 
-  define(name: string, {devices = '', disk, format = 'raw', os: boot = ''}: DomainOptions): void {
+  define(name: string, {devices = '', disk, firmware, format = 'raw', os: boot = ''}: DomainOptions): void {
     fs.writeFileSync(
       this.at('domain.xml'),
       `<domain type="qemu"><name>${name}</name><memory unit="MiB">64</memory><features><acpi/></features>
-      <os><type arch="x86_64">hvm</type>${boot}</os><devices><controller type="usb" model="none"/>
+      <os${firmware ? ` firmware="${firmware}"` : ''}><type arch="x86_64" machine="${firmware ? 'q35' : 'pc'}">hvm</type>${boot}</os><devices><controller type="usb" model="none"/>
       <disk type="file"><driver type="${format}"/><source file="${disk}"/><target dev="vda" bus="virtio"/></disk>
       ${devices}</devices></domain>`,
     )

@@ -68,7 +68,7 @@ export function surveyHost(
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
     if (service.type === 'plugin') return ok({hostname, conflict: 'its plugin may overwrite existing data'})
-    if (yield* replacesGuest(autopilot, service, backup)) return ok({hostname, conflict: 'the guest exists'})
+    if (yield* replacesGuest(autopilot, service, backup, own)) return ok({hostname, conflict: 'the guest exists'})
     const application = service.type === 'docker' ? await readApplication(service, programs) : undefined
     const [container] = application?.isOk() === true ? application.value.containers : []
     return ok(container === undefined ? {hostname} : {hostname, conflict: `the container ${container.name} exists`})
@@ -76,11 +76,19 @@ export function surveyHost(
 }
 
 /** The data of a guest need not be at any path, so its driver is asked whether a restore would overwrite something. */
-function replacesGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Async<boolean> {
+function replacesGuest(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  own: readonly string[],
+): Async<boolean> {
   const source = autopilot.drivers.source(service)
   if (!source.capabilities.asNewGuest) return okAsync(false)
   const open = () => openBackup(autopilot, service, backup)
-  const plan = source.planRestore({backup, open, inPlace: true, isNamed: true, isResumed: false})
+  // Guests may share a file such as a base image, which the recovery has already written for one of them.
+  const components = backup.components?.filter(({name}) => !own.some((written) => isWithin(name, written)))
+  const remaining = components === undefined ? backup : {...backup, components}
+  const plan = source.planRestore({backup: remaining, open, inPlace: true, isNamed: true, isResumed: false})
   return plan.map(({confirmation}) => confirmation !== undefined)
 }
 

@@ -8,6 +8,7 @@ import {domainOf} from '../../../src/autopilot/hypervisors/libvirt/virsh.js'
 import {chooseBackup, openBackup} from '../../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
+import {surveyHost} from '../../../src/autopilot/recover/hosts.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
 import {libvirt} from '../../../src/autopilot/services/libvirt.js'
 import type {Failure} from '../../../src/domain/failure.js'
@@ -285,6 +286,50 @@ describeAsRoot('libvirt', () => {
       await succeeded(restore())
       host.virsh('start', name, '--paused')
       expect([host.diskOf(name), host.read(name), ...isSaved(nvram, tpm)]).to.deep.equal([disk, 'saved', true, true])
+    })
+
+    it('keeps its UEFI variables if libvirt chooses their file', async () => {
+      const disk = path.join(folder, 'disk.img')
+      host.createDisk(disk, 'blank')
+      host.define(name, {disk, firmware: 'efi'})
+      host.virsh('start', name, '--paused')
+      const nvram = /<nvram.*>(.*)<\/nvram>/.exec(host.virsh('dumpxml', name))![1]!
+      host.virsh('destroy', name)
+      fs.writeFileSync(host.inside(nvram), 'saved', {flag: 'r+'})
+      await backUpWithoutFindings()
+      await succeeded(restore())
+      host.virsh('start', `${name}-restored`, '--paused')
+      const copy = /<nvram.*>(.*)<\/nvram>/.exec(host.virsh('dumpxml', `${name}-restored`))![1]!
+      expect([path.dirname(copy), contentsOf(copy).slice(0, 5)]).to.deep.equal([`${folder}/${name}-restored`, 'saved'])
+    })
+
+    it('is not restored over the disks of another VM', async () => {
+      const disk = defineWithBaseImage()
+      lab.service = {...lab.service, restorePaths: [folder]}
+      await backUpWithoutFindings()
+      host.write(name, 'newer')
+      host.virsh('domrename', name, `${name} new`)
+      expect((await failed(restore())).message).to.contain(`it is now named ${name} new`)
+      host.undefine(`${name} new`)
+      host.define(`${name}-other`, {disk, format: 'qcow2'})
+      expect((await failed(restore())).message).to.contain(`it is a disk of the VM ${name}-other`)
+      expect(host.read(`${name}-other`)).to.equal('newer')
+    })
+
+    it('is left alone by a recovery unless it is gone, but may share a base image with a recovered VM', async () => {
+      const disk = defineWithBaseImage()
+      const base = path.join(folder, 'base.img')
+      lab.service = {...lab.service, restorePaths: [folder]}
+      await backUpWithoutFindings()
+      const autopilot = lab.open()
+      const backup = await succeeded(chooseBackup(autopilot, lab.service))
+      const conflict = async (own: string[]) =>
+        (await succeeded(surveyHost(autopilot, lab.service, backup, own))).conflict
+      fs.rmSync(disk)
+      expect(await conflict([base])).to.equal('the guest exists')
+      host.undefine(name)
+      expect(await conflict([])).to.equal(`${base} is not empty`)
+      expect(await conflict([base])).to.equal(undefined)
     })
 
     it('is restored outside of the default folders after its deletion only if backup_paths allows that', async () => {

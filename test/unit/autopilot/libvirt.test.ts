@@ -6,7 +6,7 @@ import {GuestAgent} from '../../../src/autopilot/hypervisors/libvirt/agent.js'
 import {DomainArchive} from '../../../src/autopilot/hypervisors/libvirt/archive.js'
 import {leftOutOf} from '../../../src/autopilot/hypervisors/libvirt/definition.js'
 import {convertDefinition} from '../../../src/autopilot/hypervisors/libvirt/new-definition.js'
-import {rollbackLimitation} from '../../../src/autopilot/hypervisors/libvirt/snapshots.js'
+import {allowsInternalSnapshot, rollbackLimitation} from '../../../src/autopilot/hypervisors/libvirt/snapshots.js'
 import {LibvirtHost} from '../../../src/autopilot/hypervisors/libvirt/virsh.js'
 import {parseDomain} from '../../../src/autopilot/hypervisors/libvirt/xml.js'
 import {isShellRefused} from '../../../src/autopilot/programs/guest-programs.js'
@@ -162,6 +162,14 @@ describe('the definition of a libvirt VM', () => {
       'host device usb 10c4:ea60',
     ])
     expect(rollbackLimitation(definition)?.text).to.contain('disk vdb is not an image file')
+  })
+
+  it('allows no snapshot of its memory if it has a device of the host', async () => {
+    const allows = async (devices: string) =>
+      allowsInternalSnapshot((await parseDomain(domain(disk('/a') + devices)))._unsafeUnwrap())
+    expect(await allows('')).to.equal(true)
+    expect(await allows('<hostdev type="pci"/>')).to.equal(false)
+    expect(await allows('<filesystem/>')).to.equal(false)
   })
 })
 

@@ -10,6 +10,7 @@ export const CONFIG_FOLDER = '/etc/libvirt/qemu'
 export const TPM_FOLDERS = [`${CONFIG_FOLDER}/swtpm/tpm-states`, '/var/lib/libvirt/swtpm'] as const
 /** Unraid's share for VMs, with one folder per VM. */
 export const UNRAID_DOMAINS = '/mnt/user/domains'
+const NVRAM_FOLDER = '/var/lib/libvirt/qemu/nvram'
 export const AGENT_CHANNEL = 'org.qemu.guest_agent.0'
 
 export interface Image {
@@ -90,8 +91,16 @@ export function setImages(disk: Element, images: readonly Image[]): void {
 /** Returns the file with the UEFI variables. */
 export function nvramOf(domain: Element): Image | undefined {
   const nvram = find(domain, 'os/nvram')
-  const path = attribute(find(nvram, 'source'), 'file') ?? textAt(domain, 'os/nvram').trim()
+  const path = attribute(find(nvram, 'source'), 'file') ?? (textAt(domain, 'os/nvram').trim() || defaultNvramOf(domain))
   return path === '' ? undefined : {path: posix.resolve('/', path), format: attribute(nvram, 'format') ?? 'raw'}
+}
+
+/** Older versions of libvirt name the file of an automatically chosen firmware only while the domain runs. Empty if there is none. */
+function defaultNvramOf(domain: Element): string {
+  const isUefi = attribute(find(domain, 'os'), 'firmware') === 'efi'
+  const isStateless = attribute(find(domain, 'os/loader'), 'stateless') === 'yes'
+  if (!isUefi || isStateless || find(domain, 'os/nvram/source') !== undefined) return ''
+  return `${NVRAM_FOLDER}/${textAt(domain, 'name')}_VARS.fd`
 }
 
 /** Returns the backend of the TPM that swtpm emulates. */

@@ -108,6 +108,12 @@ function imagesOf(definition: Element | undefined): string[] {
   return (definition === undefined ? [] : disksOf(definition)).flatMap(({images}) => images.map(({path}) => path))
 }
 
+/** An overlay of the autopilot is merged later, so the image below it counts as written too. */
+function writtenImages(definition: Element): string[] {
+  const writable = disksOf(definition).filter(({isReadOnly}) => !isReadOnly)
+  return writable.flatMap(({images}) => images.find(({path}) => !isOverlay(path))?.path ?? [])
+}
+
 /** Returns where the files of a backup may be written. Fails with `refused` if libvirt would reject its definition afterwards. */
 function restorablePaths(service: ServiceSettings, domain: Domain, archive: DomainArchive): Async<string[]> {
   const {host} = domain
@@ -116,6 +122,7 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
     const present = yield* domain.persistentIfExists()
     if (stored.length > 0) yield* checkIdentity(domain, present, archive)
     const own = present === undefined ? [] : await filesOf(domain, present)
+    if (stored.length > 0) yield* checkOtherDomains(domain, archive, own)
     const overlays = stored.filter((path) => own.includes(withoutRun(path)))
     // The share is missing while the array is stopped. It may be a symbolic link, which a restore follows only above its folders.
     const inShare = stored.filter((path) => isWithin(posix.dirname(path), UNRAID_DOMAINS))
@@ -133,6 +140,30 @@ async function filesOf({host}: Domain, definition: Element): Promise<readonly st
     for (const {dataFile, path} of await chainOf(host, disk).unwrapOr([])) paths.push(path, dataFile)
   const files = [...new Set(paths.flatMap((path) => path ?? []))]
   return withLinkTargets(files, host.host, host.programs)
+}
+
+/**
+ * Fails with `refused` if a restore would overwrite another domain. A renamed domain looks like a deleted one, but may be running.
+ * @param own the present files of the domain, which it may share with others
+ */
+function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: readonly string[]): Async<void> {
+  return safeTry(async function* () {
+    const uuid = textAt(yield* archive.definition(), 'uuid')
+    for (const other of (yield* host.domainNames()).filter((listed) => listed !== name)) {
+      const definition = yield* host.domain(other).persistent()
+      if (textAt(definition, 'uuid') === uuid)
+        return fail('refused', `cannot bring back ${name}: it is now named ${other}`, {
+          hint: `Use --as NAME, or rename it to ${name} again`,
+        })
+      const shared = writtenImages(definition).find((path) => archive.paths.has(path) && !own.includes(path))
+      if (shared !== undefined)
+        return fail('refused', `cannot overwrite ${shared}: it is a disk of the VM ${other}`, {
+          hint: 'Use --as NAME, or detach the disk from that VM',
+        })
+    }
+
+    return ok()
+  })
 }
 
 function checkIdentity({name}: Domain, present: Element | undefined, archive: DomainArchive): Async<void> {

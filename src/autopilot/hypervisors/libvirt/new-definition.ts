@@ -126,9 +126,9 @@ function moveOf({format, number, qcow2}: ArchivedImage, path: string, below: Ima
 
 /** Without saved variables, libvirt creates them from the template. */
 function moveNvram(definition: Element, archive: DomainArchive, {folder}: NewGuest): Result<FileMove[], Failure> {
-  const element = find(definition, 'os/nvram')
-  if (element === undefined) return ok([])
   const saved = nvramOf(definition)
+  const element = find(definition, 'os/nvram') ?? (saved && append(find(definition, 'os')!, 'nvram'))
+  if (element === undefined) return ok([])
   const path = `${folder}/nvram.fd`
   element.removeAttribute('type')
   element.textContent = path

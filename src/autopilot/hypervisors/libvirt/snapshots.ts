@@ -19,6 +19,7 @@ import {
   stateFile,
 } from './overlays.js'
 import type {Domain} from './virsh.js'
+import {find} from './xml.js'
 
 const SNAPSHOT_NAME = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
@@ -45,8 +46,12 @@ export function rollbackLimitation(definition: Element): Limitation | undefined 
   )
 }
 
-/** libvirt's internal snapshots include the memory, but they need qcow2, and cover neither UEFI variables nor a TPM. */
-function allowsInternalSnapshot(definition: Element): boolean {
+/**
+ * libvirt's internal snapshots include the memory, but they need qcow2, and cover neither UEFI variables nor a TPM. QEMU cannot
+ * save the state of a passed-through PCI device or of a shared folder.
+ */
+export function allowsInternalSnapshot(definition: Element): boolean {
+  if (['devices/hostdev', 'devices/filesystem'].some((path) => find(definition, path) !== undefined)) return false
   const hasFirmwareState = nvramOf(definition) !== undefined || emulatedTpmOf(definition) !== undefined
   const tops = disksOf(definition).flatMap(({images, isReadOnly}) => (isReadOnly ? [] : images.slice(0, 1)))
   return !hasFirmwareState && tops.every(({format, path}) => format === 'qcow2' && !isOverlay(path))

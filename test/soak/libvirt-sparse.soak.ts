@@ -44,7 +44,10 @@ describeAsRoot('a libvirt VM with a sparse 20 GiB disk', () => {
     const record = `require('fs').writeFileSync('${host.at('peak')}', String(process.resourceUsage().maxRSS))`
     fs.writeFileSync(host.at('peak.cjs'), `process.on('exit', () => ${record})`)
     const backup = {root: host.at('backups'), backend: 'files', export_cluster: false}
-    fs.writeFileSync(host.at('home/.config/homelab/homelab-autopilot.yaml'), JSON.stringify({backup, services: [{name, type: 'libvirt'}]}))
+    fs.writeFileSync(
+      host.at('home/.config/homelab/homelab-autopilot.yaml'),
+      JSON.stringify({backup, services: [{name, type: 'libvirt'}]}),
+    )
 
     function expectRestored(image: string, original: string): void {
       host.run('qemu-img', 'compare', '--force-share', '-f', 'raw', '-F', 'raw', image, original)

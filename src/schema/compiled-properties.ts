@@ -84,8 +84,6 @@ export class CompiledProperties {
   }
 
   get(name: string): CompiledProperty | undefined {
-    const known = this.#compiled.get(name)
-    if (known !== undefined) return known
     const key = this.#schemaKey(name)
     const schema = key === undefined ? undefined : this.#schemas.get(key)
     if (key === undefined || schema === undefined) return undefined

@@ -84,6 +84,8 @@ describe('validateParameters', () => {
   it('keeps indexed parameters to their ranges and to their plain spelling', () => {
     const wrong = {
       ...vm,
+      // A valid index comes first, so that `net[n]` is already compiled.
+      net0: 'virtio',
       net32: 'virtio',
       ide4: 'none',
       scsi01: 'none',

@@ -21,6 +21,14 @@ const OWN: Readonly<Record<string, readonly string[]>> = {restic: [LOGIN!, SAFE!
 /** Programs that are started through `sh`, or named by the user. */
 const OTHERS = ['docker', 'own-channel', 'own-check', 'own-plugin', 'own-secret', 'sqlite3', 'ssh', 'virsh']
 
+/** The answers of a hypervisor plugin, which take a backup as far as its pipe. */
+const HYPERVISOR = `case $(cat) in
+  *capabilities*) echo '{"actions": ["components", "export"]}' ;;
+  *services*) echo '{"guests": [{"name": "guest"}]}' ;;
+  *components*) echo '{"components": [{"name": "disk"}]}' ;;
+  *) exit 1 ;;
+esac`
+
 /** All programs whose names are in the source text of the autopilot. */
 function programsInSource(): string[] {
   const folder = 'src/autopilot'
@@ -52,6 +60,7 @@ describe('programs that the autopilot starts', () => {
     const all = new Set([...programsInSource(), ...OTHERS])
     for (const name of all) watch(name)
     folder.write('plugins.d/own-plugin', fs.readFileSync(at('bin/own-plugin'), 'utf8'), 0o755)
+    folder.write('plugins.d/hypervisor', `#!/bin/sh\nown-plugin </dev/null >/dev/null\n${HYPERVISOR}\n`, 0o755)
     folder.write('data/a', 'a')
     folder.write('data/notes.db', '')
     folder.write('project/compose.yaml', 'services: {}')
@@ -80,6 +89,7 @@ describe('programs that the autopilot starts', () => {
             {name: 'project', type: 'docker', compose: at('project')},
             {name: 'machine', type: 'libvirt', domain: 'machine'},
             {name: 'plugin', type: 'plugin', plugin: 'own-plugin', options: {password: PHONE}},
+            {name: 'guest', type: 'plugin-guest', plugin: 'hypervisor', runs_on: 'kvm1', options: {password: PHONE}},
             {
               ...{name: 'checks', type: 'generic', backup: false},
               health_checks: [

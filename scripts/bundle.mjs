@@ -89,8 +89,15 @@ export async function bundle(outdir, {write = true} = {}) {
   const worker = {...options, chunkNames: 'cli/output/jq/[name]-[hash]', entryPoints: workerEntries}
   const simulator = {...options, chunkNames: 'simulator/chunks/[name]-[hash]', entryPoints: simulatorEntries}
   const browser = {
-    ...{absWorkingDir: root, bundle: true, format: 'esm', legalComments: 'none', logLevel: 'warning', metafile: true},
-    ...{entryPoints: dashboardEntries, minify: true, outdir: path.join(outdir, 'dashboard')},
+    absWorkingDir: root,
+    bundle: true,
+    format: 'esm',
+    legalComments: 'none',
+    logLevel: 'warning',
+    metafile: true,
+    entryPoints: dashboardEntries,
+    minify: true,
+    outdir: path.join(outdir, 'dashboard'),
     loader: {'.woff2': 'dataurl'},
     target: ['chrome123', 'firefox120', 'safari17.5'],
   }

@@ -291,7 +291,9 @@ class Change<T, P extends object, D extends TaskResult> {
     const {change, command, flags} = this
     const queueOf = change.queueOf?.bind(change)
     return fanOut(targets, change.nameOf, act, {
-      ...{parallel: flags.parallel ?? 4, failFast, signal: command.signal},
+      parallel: flags.parallel ?? 4,
+      failFast,
+      signal: command.signal,
       ...(queueOf !== undefined && {queueOf}),
     })
   }

@@ -211,8 +211,14 @@ function seedHistory(world, {steps, began}) {
     const log = answers.find(({url}) => decodeURIComponent(url).includes(`${upid}/log`))?.json.data
     const hasEnded = task.status !== undefined && task.status !== 'unexpected status'
     world.store.of('tasks').put(upid, {
-      ...{upid, node, type, id, user, starttime: task.starttime},
-      ...{pid: Number.parseInt(pid, 16), pstart: Number.parseInt(pstart, 16)},
+      upid,
+      node,
+      type,
+      id,
+      user,
+      starttime: task.starttime,
+      pid: Number.parseInt(pid, 16),
+      pstart: Number.parseInt(pstart, 16),
       ...(hasEnded && {status: task.status, endtime: task.endtime}),
     })
     world.store.of('taskLogs').put(upid, Array.isArray(log) ? log.map(({t}) => t) : [])

@@ -23,7 +23,11 @@ const HOUR_SECONDS = 3600
 const DAY_SECONDS = 24 * HOUR_SECONDS
 /** ZFS can be replicated. */
 const TANK: FixtureStorage = {
-  ...{storage: 'tank', type: 'zfspool', content: ['images'], totalBytes: 2 ** 40, options: {pool: 'tank'}},
+  storage: 'tank',
+  type: 'zfspool',
+  content: ['images'],
+  totalBytes: 2 ** 40,
+  options: {pool: 'tank'},
 }
 const MOST_HOURS = 48
 /** The pause between two examinations. Nothing else in the autopilot waits about as long for its next round. */
@@ -43,13 +47,19 @@ describe('what doctor finds while the autopilot runs', () => {
     clock = new HeldClock(() => cluster.simulator.world.clock.nowMs())
     messages = []
     const channel: Channel = {
-      ...{name: 'phone', type: 'command', on: new Set(EVENT_GROUPS['failure']), check: async () => ok(undefined)},
+      name: 'phone',
+      type: 'command',
+      on: new Set(EVENT_GROUPS['failure']),
+      check: async () => ok(undefined),
       send: async (message) => (messages.push(message), ok(undefined)),
     }
     const db = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
     const database = await memoryDatabase()
     const settings = {
-      ...{...DEFAULTS, channels: [channel], services: [db], backup: {...DEFAULTS.backup, schedule: '0 3 29 2 *'}},
+      ...DEFAULTS,
+      channels: [channel],
+      services: [db],
+      backup: {...DEFAULTS.backup, schedule: '0 3 29 2 *'},
       monitoring: {
         ...DEFAULTS.monitoring,
         cluster: true,
@@ -60,7 +70,10 @@ describe('what doctor finds while the autopilot runs', () => {
       },
     }
     autopilot = new StubAutopilot({
-      ...{settings, timing: clock, health: new HealthRecords(database), signal: stop.signal},
+      settings,
+      timing: clock,
+      health: new HealthRecords(database),
+      signal: stop.signal,
       state: new AutopilotState(database, () => clock.now(), process.pid),
       connect: async () => ok(pveFor(cluster, clock)),
     })

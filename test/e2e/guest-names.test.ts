@@ -104,7 +104,11 @@ describe('names of guests', () => {
       const again = await run(noun, 'create', '-f', file, '--if-not-exists')
       expect(again.exitCode).to.equal(0)
       expect(again.result).to.deep.equal({
-        ...{vmid, node, name: `once-${noun}`, status: 'stopped', changed: false},
+        vmid,
+        node,
+        name: `once-${noun}`,
+        status: 'stopped',
+        changed: false,
         type: noun === 'vm' ? 'qemu' : 'lxc',
       })
       expect((await run(noun, 'list', '-l', `name=once-${noun}`)).result).to.have.length(1)

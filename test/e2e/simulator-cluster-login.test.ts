@@ -48,7 +48,7 @@ describe('logins in a cluster', () => {
     const {store, clock} = simulator.world
     const {authKey} = store.of('meta').get('world')!
     return {
-      ...{Cookie: `PVEAuthCookie=${encodeURIComponent(makeTicket(authKey, 'root@pam', clock.now()))}`},
+      Cookie: `PVEAuthCookie=${encodeURIComponent(makeTicket(authKey, 'root@pam', clock.now()))}`,
       csrf: makeCsrfToken(authKey, 'root@pam', clock.now()),
     }
   }
@@ -112,7 +112,9 @@ describe('logins in a cluster', () => {
     expect(created.status).to.equal(200)
     await simulator.advance(5)
     const granted = await ask('n2', 'PUT', '/access/acl', token(ROOT), {
-      ...{path: '/vms/100', roles: 'PVEVMUser', tokens: WEAK_ID},
+      path: '/vms/100',
+      roles: 'PVEVMUser',
+      tokens: WEAK_ID,
     })
     expect(granted.status).to.equal(200)
     const reply = await ask('n1', 'PUT', '/nodes/n2/qemu/100/config', token(WEAK), {memory: '64'})

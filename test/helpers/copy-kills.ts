@@ -153,7 +153,8 @@ async function copying(
   const before = lab.s3.received
   const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'backup', 'copy', '--to', place, '--json'], {
     env: {PATH: process.env.PATH, HOME: lab.home, HOMELAB_CONFIG_DIR: lab.home, TZ: 'UTC'},
-    ...{detached: true, stdio: 'ignore'},
+    detached: true,
+    stdio: 'ignore',
   })
   const {afterBytes = ALL * size, afterMs = Number.POSITIVE_INFINITY} = interruption ?? {}
   let isInterrupted = false

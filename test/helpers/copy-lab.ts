@@ -141,8 +141,10 @@ export class CopyLab {
     const secrets = fs.readFileSync(this.at('cloud.env'), 'utf8').trim().split('\n')
     const env = {
       ...Object.fromEntries(secrets.map((line) => line.split('='))),
-      ...{PATH: process.env.PATH, HOME: this.home},
-      ...{RESTIC_REPOSITORY: this.s3.repository, RESTIC_PASSWORD_FILE: this.at('cloud.password')},
+      PATH: process.env.PATH,
+      HOME: this.home,
+      RESTIC_REPOSITORY: this.s3.repository,
+      RESTIC_PASSWORD_FILE: this.at('cloud.password'),
     }
     const compared = promisify(execFile)('bash', ['-o', 'pipefail', '-c', script, 'bash', photo], {env})
     return compared.then(

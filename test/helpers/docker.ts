@@ -60,7 +60,8 @@ export class TestDocker {
       launcher,
       [...words, 'dockerd', ...options, ...places, `--host=${this.environment.DOCKER_HOST}`],
       {
-        ...{env: this.environment, stdio: [...stdio]},
+        env: this.environment,
+        stdio: [...stdio],
       },
     )
     this.#port = await freePort()

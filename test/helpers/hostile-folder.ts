@@ -67,7 +67,9 @@ const DEEDS: readonly ((lab: Lab, file: string) => void)[] = [
     const name = die.pick([id, '2030-01-01T00-00-00Z-20300101-000000-evil'])
     const {signature, ...known} = JSON.parse(text.replaceAll(id, name)) as Record<string, unknown>
     const forged = {
-      ...{...known, storedBytes: content.length, sha256: createHash('sha256').update(content).digest('hex')},
+      ...known,
+      storedBytes: content.length,
+      sha256: createHash('sha256').update(content).digest('hex'),
       ...(die.between(0, 1) === 0 && {signature}),
       ...(die.between(0, 1) === 0 && {seal: undefined}),
     }

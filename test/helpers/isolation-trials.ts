@@ -76,7 +76,11 @@ export function isolationTrial(type: GuestType, saved: Options, isObedient: bool
     .map(([key, value]) => `${key}: ${value}\n`)
     .join('')
   const plan = planRestore(type, VMID, parseSavedConfig(text), {
-    ...{kind: 'copy', storage: {from: new Map()}, keepNetwork: false, keepMounts: false, options: {}},
+    kind: 'copy',
+    storage: {from: new Map()},
+    keepNetwork: false,
+    keepMounts: false,
+    options: {},
   })
   // Refused before anything is restored.
   if (plan.isErr()) return {starts: false, config: {}}

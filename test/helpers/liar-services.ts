@@ -25,7 +25,8 @@ export type Contents = ReadonlyMap<string, string>
 /** Creates a service below a folder. A dump is written by `pre`, from a text beside the folder that stands for a database. */
 export function makeService(die: Dice, name: string, folder: string): LiarService {
   const parts: LiarPart[] = Array.from({length: die.between(1, 4)}, (_, index) => ({
-    ...{kind: index > 0 && die.chance(0.25) ? 'file' : 'folder', path: path.join(folder, `part-${index}`)},
+    kind: index > 0 && die.chance(0.25) ? 'file' : 'folder',
+    path: path.join(folder, `part-${index}`),
   }))
   const [first] = parts
   const isProject = die.chance(0.25)
@@ -42,7 +43,8 @@ export function makeService(die: Dice, name: string, folder: string): LiarServic
   const paths = parts.flatMap((part) => (isWithinOther(part) ? [] : part.path))
   if (isProject) fs.writeFileSync(path.join(first!.path, 'compose.yml'), projectOf(name, paths.slice(1)))
   return {
-    ...{name, parts},
+    name,
+    parts,
     settings: {
       ...(isProject
         ? {name, type: 'docker', compose: first!.path}

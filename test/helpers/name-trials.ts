@@ -147,8 +147,14 @@ function commandFrom(die: Dice, existing: readonly GuestRecord[]): Command {
       run: (pve) =>
         carryOut(
           pve.service(BackupRestoreService).plan({
-            ...{backup: `${SAVED.vmid}@latest`, places: {}, name, inPlace: false, stop: false, safetyCopy: false},
-            ...{live: false, settings: {storage: {all: STORAGE, from: new Map()}, options: {}}},
+            backup: `${SAVED.vmid}@latest`,
+            places: {},
+            name,
+            inPlace: false,
+            stop: false,
+            safetyCopy: false,
+            live: false,
+            settings: {storage: {all: STORAGE, from: new Map()}, options: {}},
           }),
         ),
     }),

@@ -42,7 +42,11 @@ const SETTINGS: AutopilotSettings = {
   backup: {...DEFAULTS.backup, schedule: '*:00', retention: {last: KEPT}},
   updates: {...DEFAULTS.updates, mode: 'apply', schedule: '0/2:20'},
   services: NAMES.map((name): ServiceSettings => ({
-    ...{name, type: 'generic', backup: true, paths: ['/none'], exclude: []},
+    name,
+    type: 'generic',
+    backup: true,
+    paths: ['/none'],
+    exclude: [],
     update: {strategy: 'apt', restart: false, snapshot: false},
   })),
 }

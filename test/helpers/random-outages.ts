@@ -83,7 +83,10 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
   const channels = CHANNELS.map((name): Channel => {
     const seen = new Set<string>()
     return {
-      ...{name, type: 'command', on: new Set(EVENT_GROUPS['failure']), check: async () => ok(undefined)},
+      name,
+      type: 'command',
+      on: new Set(EVENT_GROUPS['failure']),
+      check: async () => ok(undefined),
       async send(message): Promise<Result<void, Failure>> {
         const mood = moods.get(name)
         if (mood === 'works' || mood === 'late') receive(name, message, seen)
@@ -102,19 +105,26 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
     const running = status === 'offline' ? 'unknown' : broken.has('guest') ? 'stopped' : 'running'
     const guest = {vmid: 100, name: 'guest', node: 'pve1', type: 'qemu', template: false, tags: []} as const
     return ok({
-      ...{quorate: true, unavailable: [], storages: [], nodes: [{node: 'pve1', status}]},
+      quorate: true,
+      unavailable: [],
+      storages: [],
+      nodes: [{node: 'pve1', status}],
       guests: [{...guest, status: running}],
     })
   }
   const monitoring = {...DEFAULTS.monitoring, cluster: true, services: SERVICES, uplink: []}
   const settings = {
-    ...{...DEFAULTS, channels, cooldownMs: COOLDOWN_MS},
+    ...DEFAULTS,
+    channels,
+    cooldownMs: COOLDOWN_MS,
     monitoring: {...monitoring, intervalMs: INTERVAL_MS, failureThreshold: threshold},
   }
   /** A process; `meanwhile` happens after it has read the state of the cluster. */
   const start = (meanwhile: () => Promise<void>) =>
     new StubAutopilot({
-      ...{settings, timing: clock, health: new HealthRecords(database)},
+      settings,
+      timing: clock,
+      health: new HealthRecords(database),
       state: new AutopilotState(database, () => clock.now(), process.pid),
     })
       .with(Checker, {

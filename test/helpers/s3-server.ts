@@ -96,7 +96,9 @@ export class S3Server {
       const [, from, to] = /^bytes=(\d+)-(\d*)$/.exec(request.headers.range ?? '') ?? []
       const part = from === undefined ? stored : stored.subarray(Number(from), to === '' ? undefined : Number(to) + 1)
       response.writeHead(from === undefined ? 200 : 206, {
-        ...{'Content-Length': part.length, 'Content-Type': 'application/octet-stream', ETag: tagOf(stored)},
+        'Content-Length': part.length,
+        'Content-Type': 'application/octet-stream',
+        ETag: tagOf(stored),
         'Last-Modified': new Date(0).toUTCString(),
         ...(from !== undefined && {
           'Content-Range': `bytes ${from}-${Number(from) + part.length - 1}/${stored.length}`,

@@ -18,7 +18,10 @@ const IMMORTAL = 0
 const DEAD = 2 ** 30
 const MOST_LIVES = 100
 export const RULES: UpgradeRules = {
-  ...{allowQuorumLoss: false, withoutBackups: false, shutDownBlocked: false, withLocalDisks: false},
+  allowQuorumLoss: false,
+  withoutBackups: false,
+  shutDownBlocked: false,
+  withLocalDisks: false,
 }
 
 interface LabNode {
@@ -125,7 +128,9 @@ class UpgradeLab {
             node: name,
             cluster: members.some(({online}) => online)
               ? ok({
-                  ...{quorate: this.isQuorate(), members, hasHa: false},
+                  quorate: this.isQuorate(),
+                  members,
+                  hasHa: false,
                   votes: new Map([...this.nodes].map(([one, {votes}]) => [one, votes])),
                   ...(this.device !== undefined && {device: {state: '', ...this.device}}),
                 })
@@ -232,7 +237,11 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
       {
         votes: unequal ? upTo(3) : 1,
         newKernel: random() < 0.7,
-        ...{boots: 1, updated: random() < 0.1, oldKernel: false, away: false, restarts: 0},
+        boots: 1,
+        updated: random() < 0.1,
+        oldKernel: false,
+        away: false,
+        restarts: 0,
       },
     ]),
   )

@@ -84,7 +84,9 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       const before = s3.received
       const needs = new Needs()
       const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'backup', 'copy', '--json'], {
-        ...{env, detached: true, stdio: ['ignore', 'pipe', 'inherit']},
+        env,
+        detached: true,
+        stdio: ['ignore', 'pipe', 'inherit'],
       })
       let printed = ''
       child.stdout!.setEncoding('utf8').on('data', (text: string) => (printed += text))

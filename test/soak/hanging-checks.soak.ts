@@ -49,7 +49,10 @@ describe(`${SERVICES} checks a second beside 20 that hang`, () => {
     const port = await listen(fine)
     const others = await Promise.all(hanging.map((server) => listen(server)))
     const service = (name: string, check: object) => ({
-      ...{name, type: 'generic', backup: false, health_checks: [check]},
+      name,
+      type: 'generic',
+      backup: false,
+      health_checks: [check],
     })
     const services = [
       ...Array.from({length: SERVICES}, (_, at) =>

@@ -27,7 +27,9 @@ describe(`${SERVICES} checks a minute`, () => {
     await once(server, 'listening')
     const {port} = server.address() as AddressInfo
     const services = Array.from({length: SERVICES}, (_, at) => ({
-      ...{name: `s${at}`, type: 'generic', backup: false},
+      name: `s${at}`,
+      type: 'generic',
+      backup: false,
       health_checks: [{type: 'http', url: `http://127.0.0.1:${port}/${at}`}],
     }))
     const monitoring = {interval: `${INTERVAL_MS / 1000}s`}

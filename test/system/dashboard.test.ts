@@ -113,7 +113,8 @@ describe('dashboard', () => {
     fs.mkdirSync(path.join(home, 'bin'))
     fs.writeFileSync(path.join(home, 'bin/tar'), failingTar, {mode: 0o755})
     server = spawn(RUNTIME, [PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0'], {
-      ...{cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit']},
+      cwd: ROOT,
+      stdio: ['ignore', 'pipe', 'inherit'],
       env: {PATH: `${home}/bin:${process.env.PATH}`, HOME: home, HOMELAB_CONFIG_DIR: home, ...cluster.env},
     })
     const [line] = (await once(server.stdout!.setEncoding('utf8'), 'data')) as [string]

@@ -129,7 +129,9 @@ describeAsRoot('Compose projects', () => {
     valueOf(await kindOf(service).power!('stop', service, autopilot))
     expect(docker.run('docker', 'ps', '--quiet')).to.equal('')
     expect(valueOf(await servicesOnHosts(['localhost'], programs, {file: ''})).get('localhost')).to.deep.include({
-      ...{type: 'docker', name: 'notes', settings: {compose: folder}},
+      type: 'docker',
+      name: 'notes',
+      settings: {compose: folder},
     })
     valueOf(await kindOf(service).power!('start', service, autopilot))
     await starts(folder, 2)

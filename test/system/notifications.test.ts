@@ -38,7 +38,10 @@ async function unusedAddress(): Promise<string> {
 
 describe('channels', () => {
   const message: Message = {
-    ...{id: 'a1', title: 'db: backup failed', text: 'storage nas is full\nünïcode', problem: true},
+    id: 'a1',
+    title: 'db: backup failed',
+    text: 'storage nas is full\nünïcode',
+    problem: true,
     notifications: [],
   }
 
@@ -316,7 +319,9 @@ describe('channels', () => {
       mails = 0
       server = new SMTPServer({
         disableReverseLookup: true,
-        ...{key: own.key, cert: own.cert, authOptional: true},
+        key: own.key,
+        cert: own.cert,
+        authOptional: true,
         onAuth: ({username}, _session, done) => (logins.push(String(username)), done(null, {user: username})),
         onRcptTo: ({address}, _session, done) =>
           done(

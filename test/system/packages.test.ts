@@ -15,7 +15,10 @@ const run = promisify(execFile)
 class Packages {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-apt-'))
   readonly env = {
-    ...{PATH: process.env['PATH'], LC_ALL: 'C', APT_CONFIG: this.file('apt.conf'), DPKG_ADMINDIR: this.file('dpkg')},
+    PATH: process.env['PATH'],
+    LC_ALL: 'C',
+    APT_CONFIG: this.file('apt.conf'),
+    DPKG_ADMINDIR: this.file('dpkg'),
   }
   #runs = 0
 

@@ -91,7 +91,9 @@ describe('programs that the autopilot starts', () => {
             {name: 'plugin', type: 'plugin', plugin: 'own-plugin', options: {password: PHONE}},
             {name: 'guest', type: 'plugin-guest', plugin: 'hypervisor', runs_on: 'kvm1', options: {password: PHONE}},
             {
-              ...{name: 'checks', type: 'generic', backup: false},
+              name: 'checks',
+              type: 'generic',
+              backup: false,
               health_checks: [
                 {type: 'command', command: 'own-check'},
                 {type: 'ping', host: '127.0.0.1'},

@@ -88,7 +88,9 @@ describe('autopilot serve', () => {
     const log = path.join(folder.path, 'messages')
     fs.writeFileSync(log, '')
     const services = Array.from({length: 200}, (_, at) => ({
-      ...{name: `s${at}`, type: 'generic', backup: false},
+      name: `s${at}`,
+      type: 'generic',
+      backup: false,
       health_checks: [{type: 'http', url: `http://203.0.113.1/${at}`}],
     }))
     const channel = {type: 'command', on: ['all'], command: ['tee', '-a', log]}

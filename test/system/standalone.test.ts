@@ -79,7 +79,9 @@ describe('the program in one file', () => {
     const container = containerFolder()
     const cluster = await startCluster()
     const env = {
-      ...{...cluster.env, HOME: home, TOPIC: 'https://ntfy.example/secret'},
+      ...cluster.env,
+      HOME: home,
+      TOPIC: 'https://ntfy.example/secret',
       ...ALLOW_SSH,
       PATH: `${container.programs}:/usr/sbin:/usr/bin:/sbin:/bin`,
     }

@@ -77,7 +77,9 @@ export function dueMessage(
     const lines = [...new Set([...texts, ...effects]), ...more]
     const isHelpful = phase === 'ends' || lines.some((line) => line.includes('homelab '))
     return {
-      ...{phase, event: phase === 'ends' ? newest.event : begun.event, begun: begun.event},
+      phase,
+      event: phase === 'ends' ? newest.event : begun.event,
+      begun: begun.event,
       text: [...lines, ...(isHelpful ? [] : [remedy])].join('\n'),
       ...(phase !== 'ends' && latestTitle !== undefined && {title: latestTitle}),
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),

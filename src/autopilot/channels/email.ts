@@ -39,13 +39,11 @@ export const email = channelKind({
   async send({from, to, ...server}, {id, title, ...message}) {
     const {default: MailComposer} = await import('nodemailer/lib/mail-composer')
     const mail = new MailComposer({
-      ...{
-        from,
-        to: [to].flat(),
-        subject: `[homelab] ${title}`,
-        text: textWithLink(message),
-        messageId: `<${id}@homelab>`,
-      },
+      from,
+      to: [to].flat(),
+      subject: `[homelab] ${title}`,
+      text: textWithLink(message),
+      messageId: `<${id}@homelab>`,
     }).compile()
     const content = await mail.build()
     let isGiven = false
@@ -85,8 +83,14 @@ async function connected(
   const trust = {...server, isOpen: user === undefined && server.ca_file === undefined}
   const isOpen = trust.isOpen && server.fingerprint === undefined
   const connection = new Connection({
-    ...{host, port: at, secure: at === TLS_PORT, requireTLS: !isOpen && at !== TLS_PORT, tls: tlsOptions(server)},
-    ...{connectionTimeout: SEND_TIMEOUT_MS, greetingTimeout: SEND_TIMEOUT_MS, socketTimeout: SEND_TIMEOUT_MS},
+    host,
+    port: at,
+    secure: at === TLS_PORT,
+    requireTLS: !isOpen && at !== TLS_PORT,
+    tls: tlsOptions(server),
+    connectionTimeout: SEND_TIMEOUT_MS,
+    greetingTimeout: SEND_TIMEOUT_MS,
+    socketTimeout: SEND_TIMEOUT_MS,
   })
   const use = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
     const broken = new Promise<never>((_, reject) => {

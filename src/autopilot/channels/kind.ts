@@ -99,7 +99,10 @@ export function newChannel(
     return done.mapErr((failed) => ({...failed, message: redact(failed.message, Object.values(values.value))}))
   }
   return {
-    ...{name, on, type: kind.type, ...(plugin && {plugin})},
+    name,
+    on,
+    type: kind.type,
+    ...(plugin && {plugin}),
     check: () =>
       use(
         async (all) => kind.check?.(all) ?? (typeof all['url'] === 'string' ? reach(all['url'], all) : ok(undefined)),

@@ -13,8 +13,17 @@ import {webhook} from './webhook.js'
 
 /** All kinds of channels, in the order in which they are offered. */
 export const CHANNELS: readonly ChannelKind[] = [
-  ...[email, ntfy, gotify, pushover, telegram, slack, discord],
-  ...[webhook, command, apprise, plugin],
+  email,
+  ntfy,
+  gotify,
+  pushover,
+  telegram,
+  slack,
+  discord,
+  webhook,
+  command,
+  apprise,
+  plugin,
 ]
 
 /** Names of the settings of channels that contain secrets. */

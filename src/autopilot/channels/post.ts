@@ -49,11 +49,15 @@ export async function ask(
     const {request} = await import('node:http')
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const sent = request({
-        ...{path: address.pathname + address.search, method, signal, createConnection: () => socket},
+        path: address.pathname + address.search,
+        method,
+        signal,
+        createConnection: () => socket,
         headers: {
           ...(text !== '' && {'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text)}),
           ...(login !== ':' && {Authorization: `Basic ${Buffer.from(login).toString('base64')}`}),
-          ...{Host: address.host, ...headers},
+          Host: address.host,
+          ...headers,
         },
       })
       sent.on('error', reject).on('response', resolve)

@@ -16,7 +16,10 @@ export const pushover = channelKind({
   // Problems are sent with high priority, which makes a sound even in quiet hours.
   send: ({token, user}, {problem, text, title, url}) =>
     post(SERVER, {
-      ...{token, user, title: cut(title, MOST_TITLE), message: cut(text, MOST_TEXT)},
+      token,
+      user,
+      title: cut(title, MOST_TITLE),
+      message: cut(text, MOST_TEXT),
       priority: problem ? 1 : 0,
       ...(url !== undefined && {url}),
     }),

@@ -34,7 +34,8 @@ export const command: CheckKind = {
   otherTypes: ['database', 'custom'],
   settings,
   read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
-    ...{command: wordsOf(line ?? script), ...service.hostOf(host)},
+    command: wordsOf(line ?? script),
+    ...service.hostOf(host),
   }),
   usesPrograms: true,
   targetOf: ({command: [file]}: CommandCheck) => file,

@@ -22,7 +22,8 @@ export const push: CheckKind = {
     'The health check passes if one of your scripts has recently reported in by requesting the push URL of the service. The dashboard page of a service shows the URL for its `push` health check.',
   settings,
   read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
-    ...{service: name, intervalMs: parseDuration(interval)._unsafeUnwrap()},
+    service: name,
+    intervalMs: parseDuration(interval)._unsafeUnwrap(),
   }),
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {

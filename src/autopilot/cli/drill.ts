@@ -33,7 +33,8 @@ export async function practise(
 export function drillReportOf(autopilot: Autopilot, run: string): WholeReport {
   const value = autopilot.part(Drills).report(run)
   return {
-    ...{value, text: drillText(value, asTime(value.time))},
+    value,
+    text: drillText(value, asTime(value.time)),
     ...(isTooSlow(value) && {exitCode: EXIT_CODES['check-failed']}),
   }
 }

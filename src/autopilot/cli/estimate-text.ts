@@ -9,7 +9,9 @@ import {renderTable} from '../../cli/output/table.js'
 type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
 
 const need = (first: keyof Methods, second: keyof Methods, header: string): Column<Row> => ({
-  ...{key: 'service', header, align: 'right'},
+  key: 'service',
+  header,
+  align: 'right',
   format: (_, row) => useText(row[first] ?? row[second]),
 })
 

@@ -31,7 +31,10 @@ export async function upgradingNodes(
   return pve.map(
     (connected) =>
       new NodeUpgradeService(connected, {
-        ...{programs, ssh: context.ssh, parallel: PARALLEL, ownBootId: bootId()},
+        programs,
+        ssh: context.ssh,
+        parallel: PARALLEL,
+        ownBootId: bootId(),
         drains: {
           journals: journalsOf(environment, context.name),
           policy: policyOf({}, context),

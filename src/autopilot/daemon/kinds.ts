@@ -41,7 +41,10 @@ export const PARALLEL: Readonly<Record<keyof Runs, number>> = {
 export const ASKED = {
   backup: (service: ServiceSettings) => service.backup,
   update: (service: ServiceSettings) => service.update !== undefined,
-  ...{'restore-test': undefined, rollback: undefined, start: undefined, stop: undefined},
+  'restore-test': undefined,
+  rollback: undefined,
+  start: undefined,
+  stop: undefined,
 }
 export const isAsked = (kind: string): kind is keyof typeof ASKED => Object.hasOwn(ASKED, kind)
 

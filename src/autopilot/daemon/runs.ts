@@ -70,7 +70,9 @@ export class DaemonRuns {
     }
     return [
       {
-        ...{name: 'backup', schedule: backup.schedule, windowMs: Number.POSITIVE_INFINITY},
+        name: 'backup',
+        schedule: backup.schedule,
+        windowMs: Number.POSITIVE_INFINITY,
         begin: () => {
           const run = saved.length > 0 ? this.runs().backup.plan(saved, true) : undefined
           return async (signal) => {
@@ -82,7 +84,9 @@ export class DaemonRuns {
       },
       ...(clusterExport === undefined || !this.autopilot.settings.monitoring.cluster ? [] : [exportJob]),
       {
-        ...{name: 'update', schedule: updates.schedule, windowMs: updates.windowMs},
+        name: 'update',
+        schedule: updates.schedule,
+        windowMs: updates.windowMs,
         begin: () => {
           if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.lookForUpdates(updated, signal)
           const run = this.runs().update.plan(updated, true)
@@ -93,7 +97,9 @@ export class DaemonRuns {
         ? []
         : [
             {
-              ...{name: 'restore-test', schedule: restoreTests.schedule, windowMs: Number.POSITIVE_INFINITY},
+              name: 'restore-test',
+              schedule: restoreTests.schedule,
+              windowMs: Number.POSITIVE_INFINITY,
               begin: () => {
                 const tests = this.runs()['restore-test']
                 const run = tests.plan(tests.choose(), true)

@@ -169,7 +169,11 @@ export class Facts {
       })),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
       history: {
-        ...{range, from: new Date(from).toISOString(), to: new Date(to).toISOString(), checks, responses},
+        range,
+        from: new Date(from).toISOString(),
+        to: new Date(to).toISOString(),
+        checks,
+        responses,
         last: responses.length === 0 ? [] : health.checks(name, LAST_CHECKS),
       },
     })
@@ -184,11 +188,13 @@ export class Facts {
       hasBackups && {what: 'backup', schedule: backup.schedule},
       hasBackups && restoreTests.schedule !== undefined && {what: 'restore test', schedule: restoreTests.schedule},
       services.some(({update}) => update !== undefined) && {
-        ...{what: updates.mode === 'apply' ? 'update' : 'look for updates', schedule: updates.schedule},
+        what: updates.mode === 'apply' ? 'update' : 'look for updates',
+        schedule: updates.schedule,
       },
       // Without a schedule, each backup is copied as soon as it is made.
       ...copies.map(({backup: {schedule}, name, schedule: own}) => ({
-        ...{what: `copy to ${name}`, schedule: own ?? schedule},
+        what: `copy to ${name}`,
+        schedule: own ?? schedule,
       })),
     ]
     return jobs

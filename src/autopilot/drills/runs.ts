@@ -59,7 +59,8 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
         const took = startedAt === undefined || endedAt === undefined ? undefined : (endedAt - startedAt) / 1000
         const message = (result as {readonly message?: string}).message
         return {
-          ...{step: service, outcome: outcome === 'ok' || outcome === 'failed' ? outcome : 'open'},
+          step: service,
+          outcome: outcome === 'ok' || outcome === 'failed' ? outcome : 'open',
           ...defined({seconds: result.seconds ?? took, phases: result.phases, finding: result.finding ?? message}),
         }
       }),

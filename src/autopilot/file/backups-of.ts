@@ -75,7 +75,11 @@ export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[
     ),
   }))
   const synced = syncJobs(raw).map(({name, place, schedule, target}): DestinationSettings => ({
-    ...{name, schedule, prune: false, isSynced: true, ...defined({location: place})},
+    name,
+    schedule,
+    prune: false,
+    isSynced: true,
+    ...defined({location: place}),
     backup: backupOf({proxmox_backup_server: target}, reading),
   }))
   return [...made, ...synced]
@@ -125,13 +129,32 @@ export function syncCommands(raw: RawBackup = {}): string[] {
     const there = [
       ['remote', 'create', id, '--host', server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD'],
       [
-        ...['sync-job', 'create', id, '--remote', id, '--remote-store', datastore],
-        ...['--store', target.datastore, '--schedule', schedule],
+        'sync-job',
+        'create',
+        id,
+        '--remote',
+        id,
+        '--remote-store',
+        datastore,
+        '--store',
+        target.datastore,
+        '--schedule',
+        schedule,
       ],
     ].map((words) => shellLine(['proxmox-backup-manager', ...words]))
     const here = shellLine([
-      ...['homelab', 'proxmox', 'storage', 'add', 'pbs', name],
-      ...['--server', target.server, '--datastore', target.datastore, '--username', 'USER@pbs'],
+      'homelab',
+      'proxmox',
+      'storage',
+      'add',
+      'pbs',
+      name,
+      '--server',
+      target.server,
+      '--datastore',
+      target.datastore,
+      '--username',
+      'USER@pbs',
     ])
     return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server; run once on ${target.server}: ${there.join(' && ')}; its copies are unknown until the cluster can see them: ${here}`
   })

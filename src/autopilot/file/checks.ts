@@ -79,10 +79,14 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   if (kind === undefined) return []
   const findings: Finding[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
-      ...{path: [...at, key], message: `cannot be used with type: ${String(type)}`, remedy},
+      path: [...at, key],
+      message: `cannot be used with type: ${String(type)}`,
+      remedy,
     })),
     ...(kind.missing?.(service) ?? []).map(({path, remedy}) => ({
-      ...{path: [...at, ...path], message: 'is missing', remedy},
+      path: [...at, ...path],
+      message: 'is missing',
+      remedy,
     })),
   ]
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}

@@ -42,7 +42,9 @@ export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<R
 /** Returns the service for a guest, as it would be in the file. */
 export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): RawService {
   return {
-    ...{name: service, type: type === 'qemu' ? 'vm' : 'lxc', vmid},
+    name: service,
+    type: type === 'qemu' ? 'vm' : 'lxc',
+    vmid,
     ...(isGone && {backup: false, restore_testing: {enabled: false}}),
     ...((isGone || !hasRun) && {health_checks: []}),
   }

@@ -171,7 +171,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     ...twice.map((name) => ({message: `there are two services named ${name}`, remedy: remedyForTwo(name, options)})),
     ...places.map((name) => ({message: `there are two places named ${name}`, remedy: 'rename one in backup.copies'})),
     ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
-      ...{message, remedy: 'correct depends_on'},
+      message,
+      remedy: 'correct depends_on',
     })),
     ...(areAll ? uncopied(settings) : []).map((message) => ({message, remedy: 'correct backup.copies'})),
   ]

@@ -267,7 +267,8 @@ function monitoringOf(
       return {type: 'tcp', host, port: Number(text.slice(at + 1)), timeoutMs}
     }),
     maintenance: (raw.maintenance ?? []).map(({duration, schedule, services}) => ({
-      ...{schedule, durationMs: msOf(duration, 0)},
+      schedule,
+      durationMs: msOf(duration, 0),
       ...(services !== undefined && {services: [services].flat()}),
     })),
   }
@@ -372,7 +373,10 @@ function restoreTestsOf({
 }: NonNullable<RawBackup['restore_testing']> = {}): RestoreTestSettings {
   return {
     ...defined({schedule: raw.enabled === false ? undefined : schedule, storage}),
-    ...{perRound, vmids: parseVmidSpan(vmids)._unsafeUnwrap(), keep: !clean, delayMs: delay * MINUTE_MS},
+    perRound,
+    vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
+    keep: !clean,
+    delayMs: delay * MINUTE_MS,
     ...(target !== undefined && {targetMs: target * MINUTE_MS}),
     onSuccess: notifications?.on_success ?? false,
     onFailure: notifications?.on_failure ?? true,
@@ -388,7 +392,8 @@ function drillsOf(
   const needs = services.map(({depends_on: dependsOn = [], name}) => ({name, dependsOn: [dependsOn].flat()}))
   const stored = enabled.filter(({backup}) => backup).map(({name}) => name)
   return drills.map(({name, steps = [{restore: 'all'}], target}) => ({
-    ...{name, ...(target !== undefined && {targetMs: msOf(target, 0)})},
+    name,
+    ...(target !== undefined && {targetMs: msOf(target, 0)}),
     steps: steps.map((step) => {
       if (typeof step === 'string') return step
       const named = [step.restore].flat().flatMap((one) => (one === 'all' ? stored : one))
@@ -418,7 +423,9 @@ function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: Reading): Up
   if (strategy === 'plugin') return {...common, strategy, plugin: pluginOf(raw, reading, own)}
   return strategy === 'script'
     ? {
-        ...{...common, strategy, command: wordsOf(command)},
+        ...common,
+        strategy,
+        command: wordsOf(command),
         ...defined({check: optionalWords(check), undo: optionalWords(undo)}),
       }
     : {...common, strategy}

@@ -41,7 +41,12 @@ const READS = 8
 const HELPER_SCRIPT_TAG = 'community-script'
 /** The package managers of containers by their `ostype`. */
 const PACKAGES_OF = dictionary<PackageManager>({
-  ...{debian: 'apt', devuan: 'apt', ubuntu: 'apt', centos: 'dnf', fedora: 'dnf', alpine: 'apk'},
+  debian: 'apt',
+  devuan: 'apt',
+  ubuntu: 'apt',
+  centos: 'dnf',
+  fedora: 'dnf',
+  alpine: 'apk',
 })
 
 /** Collects the guests and storages for an autopilot file. */

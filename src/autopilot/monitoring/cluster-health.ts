@@ -46,7 +46,9 @@ export class ClusterHealth extends Service {
         return ResultAsync.fromSafePromise(Promise.all(once.map((one) => this.withForecast(one, leastShare)))).map(
           (storages) => ({
             ...resources,
-            ...{storages, unavailable, quorate: cluster?.quorate ?? true},
+            storages,
+            unavailable,
+            quorate: cluster?.quorate ?? true,
           }),
         )
       },

@@ -38,27 +38,25 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
         api,
         {...QUORUM, event: 'quorum_lost', dependsOn: [API], ...(!quorate && {problem: 'the cluster has no quorum'})},
         ...nodes.map(({node, status}): ClusterObservation => ({
-          ...{...monitored('node', node), event: 'node_down', dependsOn: [API, QUORUM]},
+          ...monitored('node', node),
+          event: 'node_down',
+          dependsOn: [API, QUORUM],
           ...(status === 'offline' && {problem: `${node} is offline`}),
           ...(status === 'unknown' && {problem: `${CANNOT_CHECK}${node} does not report its status`}),
         })),
         ...nodes
           .filter(({status}) => status === 'online')
           .map((one): ClusterObservation => ({
-            ...{
-              ...monitored('capacity', one.node),
-              event: 'disk_space_warning',
-              dependsOn: [monitored('node', one.node)],
-            },
+            ...monitored('capacity', one.node),
+            event: 'disk_space_warning',
+            dependsOn: [monitored('node', one.node)],
             ...defined({problem: shortage(one)}),
           })),
         ...[...away].map(([key, on]): ClusterObservation => ({
-          ...{
-            ...monitored('storage', key),
-            event: 'service_down',
-            dependsOn: [API],
-            problem: `not available on ${on.join(', ')}`,
-          },
+          ...monitored('storage', key),
+          event: 'service_down',
+          dependsOn: [API],
+          problem: `not available on ${on.join(', ')}`,
         })),
         ...storages.flatMap((one): ClusterObservation[] => {
           const {daysLeft = Number.POSITIVE_INFINITY} = one
@@ -67,9 +65,7 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
           const [full] = fullStorages([one])
           const soon = daysLeft < LEAST_DAYS ? `will be full in ${Math.ceil(daysLeft)} days` : undefined
           const problem = full === undefined ? soon : `${full.message}, ${full.evidence}`
-          return [
-            {...{...monitored('storage', key), event: 'disk_space_warning', dependsOn: [API]}, ...defined({problem})},
-          ]
+          return [{...monitored('storage', key), event: 'disk_space_warning', dependsOn: [API], ...defined({problem})}]
         }),
       ]
     },

@@ -295,7 +295,8 @@ export class Monitor {
   private async external({external, name}: ServiceChecks, around: Surroundings): Promise<Observation> {
     const checks = external === undefined ? [] : [external]
     return {
-      ...{...monitored('external', name), event: 'external_access_failed'},
+      ...monitored('external', name),
+      event: 'external_access_failed',
       ...(await this.probeAll(checks, [monitored('service', name), UPLINK], around)),
     }
   }

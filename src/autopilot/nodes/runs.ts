@@ -54,7 +54,10 @@ const MOST_WAIT_MS = 20 * 60_000
 const MOST_TASKS_MS = 4 * 3_600_000
 const PREFIX = monitored('node').name
 const CAREFUL: UpgradeRules = {
-  ...{allowQuorumLoss: false, withoutBackups: false, shutDownBlocked: false, withLocalDisks: false},
+  allowQuorumLoss: false,
+  withoutBackups: false,
+  shutDownBlocked: false,
+  withLocalDisks: false,
 }
 
 export function upgradeTarget(node: string): UpgradeTarget {
@@ -222,7 +225,10 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       if (done.isErr()) return stop(done.error)
       if (step.act === 'return' || step.act === 'finish')
         return ok({
-          ...{node, run, updates: installed, restarted: progress.bootId !== undefined},
+          node,
+          run,
+          updates: installed,
+          restarted: progress.bootId !== undefined,
           ...(warnings.length > 0 && {warnings}),
         })
       waiting = timing.now()
@@ -273,7 +279,8 @@ function stopped(run: string, node: string, phase: UpgradePhase, {details, hint,
     phase === 'restart' ? (hint ?? `Look at its screen; to switch it on: homelab proxmox node wake ${node}`) : hint
   const hints = [STANDING[phase], remedy, `To continue: homelab autopilot resume ${run}`]
   return {
-    ...{kind, message: `the upgrade of ${node} stopped: ${message}`},
+    kind,
+    message: `the upgrade of ${node} stopped: ${message}`,
     hint: hints.filter((one) => one !== undefined).join('. '),
     details: {...details, node, phase},
   }

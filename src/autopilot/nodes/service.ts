@@ -104,7 +104,12 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return drain.andThen(({preview: {blocked, byHa, moves, possible, shutdowns}}) =>
       possible
         ? ok({
-            ...{node, byHa, moves, shutdowns, tasks: activity.value.tasks, updates: updates.value},
+            node,
+            byHa,
+            moves,
+            shutdowns,
+            tasks: activity.value.tasks,
+            updates: updates.value,
           })
         : fail('refused', `${counted(blocked.length, 'guest')} cannot leave ${node}: ${blockedText(blocked)}`, {
             hint: 'Use --blocked shutdown to shut them down during the upgrade, or --with-local-disks to copy their disks',
@@ -241,7 +246,10 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
             this.nodes.quorumDevice(members.length),
             this.pve.repository(ClusterInfoRepository).ha(),
           ] as const).map(([votes, device, {services}]) => ({
-            ...{quorate: cluster.quorate, members, votes, hasHa: services.length > 0},
+            quorate: cluster.quorate,
+            members,
+            votes,
+            hasHa: services.length > 0,
             ...defined({device}),
           })),
     )

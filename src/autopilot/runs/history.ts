@@ -71,9 +71,13 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
   const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
   const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeOf(result) : phases?.at(-1)?.text)
   return {
-    ...{service, outcome: outcome ?? state},
+    service,
+    outcome: outcome ?? state,
     ...defined({
-      ...{startedAt: time(startedAt), endedAt: time(endedAt), upid, result},
+      startedAt: time(startedAt),
+      endedAt: time(endedAt),
+      upid,
+      result,
       summary: summary === undefined ? undefined : String(summary),
       phases: phases?.map((phase) => ({...phase, time: new Date(phase.time).toISOString()})),
     }),

@@ -303,8 +303,14 @@ function awayOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'tex
 
 /** What a failed run of each kind is a problem of. */
 const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
-  ...{backup: 'backup', copy: 'backup', restore: 'backup', drill: 'restore-test', 'restore-test': 'restore-test'},
-  ...{rollback: 'update', update: 'update', upgrade: 'update'},
+  backup: 'backup',
+  copy: 'backup',
+  restore: 'backup',
+  drill: 'restore-test',
+  'restore-test': 'restore-test',
+  rollback: 'update',
+  update: 'update',
+  upgrade: 'update',
 }
 
 /** Name of the lock that shows that a process is working on a run. */

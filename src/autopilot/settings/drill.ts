@@ -54,7 +54,8 @@ export function drillProblems(
       (typeof step === 'string' ? [] : step.restore)
         .filter((service) => !stored.has(service) && (areAll || services.some((one) => one.name === service)))
         .map((service) => ({
-          ...{path: [index, 'steps', at], message: `${service} is not a service with backups`},
+          path: [index, 'steps', at],
+          message: `${service} is not a service with backups`,
           remedy: 'correct its name, or back it up',
         })),
     ),
@@ -144,7 +145,10 @@ export function drillReport(
   steps: readonly DrillRow[],
 ): DrillReport {
   return {
-    ...{drill: drill.name, time, steps, seconds: steps.reduce((sum, {seconds = 0}) => sum + seconds, 0)},
+    drill: drill.name,
+    time,
+    steps,
+    seconds: steps.reduce((sum, {seconds = 0}) => sum + seconds, 0),
     ...defined({targetSeconds: drill.targetMs === undefined ? undefined : drill.targetMs / 1000}),
   }
 }

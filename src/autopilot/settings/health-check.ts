@@ -14,8 +14,15 @@ const LOCAL_NAME = /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|i
 
 /** Networks that are reached without an internet connection. 100.64.0.0/10 is used by Tailscale, and by providers behind NAT. */
 const PRIVATE = [
-  ...['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16'],
-  ...['::1/128', 'fc00::/7', 'fe80::/10'],
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '::1/128',
+  'fc00::/7',
+  'fe80::/10',
 ].flatMap((network) => parseCidr(network) ?? [])
 
 /** True if a host is reached through an internet connection, judging by its name or address. */

@@ -88,7 +88,13 @@ export function judge(
     const broken = state === 'down' || state === 'failing' || state === 'unknown'
     const same = last?.state === state || (broken && last?.state === 'failing')
     return {
-      ...{kind, key, name, state, count, since: same ? last.since : at, checkedAt: at},
+      kind,
+      key,
+      name,
+      state,
+      count,
+      since: same ? last.since : at,
+      checkedAt: at,
       ...defined({
         problem: one.problem ?? (state === 'down' ? last?.problem : undefined),
         cause: root.name === name ? undefined : monitored(root.kind, root.key),

@@ -22,8 +22,14 @@ export function isLost({isElsewhere, with: names}: Location, lost: string): bool
 
 /** Networks that cannot be reached from the internet (IANA IPv4 Special-Purpose Address Registry). */
 const HOME_NETWORKS = [
-  ...['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16'],
-  ...['192.0.2.0/24', '198.18.0.0/15', '198.51.100.0/24', '203.0.113.0/24'],
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '192.0.2.0/24',
+  '198.18.0.0/15',
+  '198.51.100.0/24',
+  '203.0.113.0/24',
 ].map((text) => parseCidr(text)!)
 const HOME_NAME = /^[^.]+$|\.(?:fritz\.box|home|home\.arpa|internal|lan|local|localdomain)$/i
 

@@ -229,7 +229,9 @@ function healthIn(row: Row): Health {
 function hourOf(row: Row): CheckedHour {
   const [checks, failures, sum] = [Number(row['checks']), Number(row['failures']), Number(row['response_ms'])]
   return {
-    ...{time: Number(row['hour']), checks, failures},
+    time: Number(row['hour']),
+    checks,
+    failures,
     ...(sum > 0 && checks > failures && {responseMs: Math.round(sum / (checks - failures))}),
   }
 }

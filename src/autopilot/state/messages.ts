@@ -123,20 +123,18 @@ export class Messages {
     this.database.run(
       `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen, title)
        values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-      ...[
-        id,
-        channel,
-        event,
-        service,
-        text,
-        createdAt,
-        createdAt,
-        phase ?? null,
-        cause ?? null,
-        subject ?? null,
-        seen ?? null,
-        title ?? null,
-      ],
+      id,
+      channel,
+      event,
+      service,
+      text,
+      createdAt,
+      createdAt,
+      phase ?? null,
+      cause ?? null,
+      subject ?? null,
+      seen ?? null,
+      title ?? null,
     )
   }
 
@@ -230,9 +228,13 @@ function subjectOf({file, key, name, turns}: Row): Subject {
 function notificationOf(row: Row): StoredNotification {
   const textIn = (column: string): string | undefined => (row[column] ?? undefined) as string | undefined
   return {
-    ...{id: String(row['id']), channel: String(row['channel']), event: row['event'] as NotificationEvent},
-    ...{service: String(row['service']), text: String(row['text'])},
-    ...{createdAt: Number(row['created_at']), notBefore: Number(row['not_before'])},
+    id: String(row['id']),
+    channel: String(row['channel']),
+    event: row['event'] as NotificationEvent,
+    service: String(row['service']),
+    text: String(row['text']),
+    createdAt: Number(row['created_at']),
+    notBefore: Number(row['not_before']),
     ...defined({
       message: textIn('message'),
       phase: textIn('phase') as Phase | undefined,

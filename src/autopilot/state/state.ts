@@ -111,7 +111,10 @@ export class AutopilotState {
     this.transaction(() => {
       this.database.run(
         'insert into runs (id, kind, started_at, file) values (?, ?, ?, ?)',
-        ...[run, kind, this.now(), file ?? null],
+        run,
+        kind,
+        this.now(),
+        file ?? null,
       )
       for (const service of services)
         this.database.run("insert into steps (run, service, state) values (?, ?, 'planned')", run, service)
@@ -274,7 +277,9 @@ export class AutopilotState {
       return locked.map(() => {
         this.database.run(
           "update steps set state = 'started', started_at = coalesce(started_at, ?) where run = ? and service = ?",
-          ...[this.now(), run, service],
+          this.now(),
+          run,
+          service,
         )
         return before
       })
@@ -320,7 +325,9 @@ export class AutopilotState {
   setProgress(run: string, service: string, progress: object): void {
     this.database.run(
       'update steps set result = ? where run = ? and service = ?',
-      ...[JSON.stringify(progress), run, service],
+      JSON.stringify(progress),
+      run,
+      service,
     )
   }
 
@@ -328,7 +335,11 @@ export class AutopilotState {
   endStep(run: string, service: string, outcome: Outcome, result: object): void {
     this.database.run(
       "update steps set state = 'done', outcome = ?, result = ?, ended_at = ? where run = ? and service = ?",
-      ...[outcome, JSON.stringify(result), this.now(), run, service],
+      outcome,
+      JSON.stringify(result),
+      this.now(),
+      run,
+      service,
     )
     this.unlock(run, service)
   }
@@ -445,7 +456,10 @@ export class AutopilotState {
       if (!isAlive(String(one))) this.database.run('delete from locks where holder = ?', one ?? null)
     this.database.run(
       'insert or replace into locks values (?, ?, ?, ?)',
-      ...[service, run, holder(this.processId), this.now()],
+      service,
+      run,
+      holder(this.processId),
+      this.now(),
     )
     return ok(undefined)
   }

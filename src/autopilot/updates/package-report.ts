@@ -90,7 +90,8 @@ function readApt(sections: Sections): AvailableUpdate[] {
   const broken = odd
     .filter(({error, name = '', status}) => (status !== 'i' || error === 'R') && !known.has(name))
     .map(({installed, name = ''}): AvailableUpdate => ({
-      ...{name, state: 'half-installed'},
+      name,
+      state: 'half-installed',
       ...defined({installed, reason: needs.get(name)}),
     }))
   const versions = new Map(

@@ -49,7 +49,10 @@ export abstract class BackupRunCommand extends BaseCommand {
     return carryOutAll<Guest, Partial<BackupPreview>, BackupResult>(
       this,
       {
-        ...{targets: guests, several, nameOf, queueOf: ({node}) => node},
+        targets: guests,
+        several,
+        nameOf,
+        queueOf: ({node}) => node,
         plan: async (guest) =>
           flags['dry-run'] ? service.plan(guest, request) : service.later(guest, request, onBusy),
       },

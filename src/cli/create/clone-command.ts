@@ -73,7 +73,11 @@ export abstract class GuestCloneCommand extends BaseCommand {
 
     const {format} = flags as {readonly format?: string}
     const request = {
-      ...{type: this.guestType, ...args, linked, allowDuplicate: flags['allow-duplicate'], overcommit},
+      type: this.guestType,
+      ...args,
+      linked,
+      allowDuplicate: flags['allow-duplicate'],
+      overcommit,
       ...defined({description, format, pool, snapshot, storage, target, vmid}),
       ...newcomerOf(flags, await this.settings()),
     }

@@ -185,7 +185,8 @@ export function readContainerCreate(
         .andThen((keys) => {
           const waitFor = flags['wait-for'] ?? []
           return containerRequest(ask, {
-            ...{context, waitFor},
+            context,
+            waitFor,
             ...defined({machineClass, password, sshKeys: typedKeys ?? keys}),
           })
         })

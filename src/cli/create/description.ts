@@ -71,7 +71,13 @@ export function guestRequest(
   }
 
   const requested: CreationDefaults = defined({
-    ...{bridge, cores, diskBytes: diskSize, memoryBytes: memory, pool, storage, tags},
+    bridge,
+    cores,
+    diskBytes: diskSize,
+    memoryBytes: memory,
+    pool,
+    storage,
+    tags,
   })
   return nodeOf(ask, machineClass).map((node) => ({
     name,

@@ -120,7 +120,8 @@ export function fieldNames(
 ): (name: string) => string {
   const all = Object.entries(tables).flatMap(([prefix, table]) =>
     Object.entries(table).map(([flag, {api = plain(flag), key = camel(flag)}]) => ({
-      ...{flag, key: `${prefix}${key}`},
+      flag,
+      key: `${prefix}${key}`,
       pattern: new RegExp(`^(?:${api})$`),
     })),
   )

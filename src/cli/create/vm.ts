@@ -147,7 +147,9 @@ export function readVmCreate(
       keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys')
         .andThen((sshKeys) =>
           vmRequest(ask, {
-            ...{context, options, waitFor: flags['wait-for'] ?? []},
+            context,
+            options,
+            waitFor: flags['wait-for'] ?? [],
             cloudInit: {...defined({sshKeys}), ...spec},
             ...defined({machineClass, password}),
           }),

@@ -33,7 +33,9 @@ export abstract class DeviceChangeCommand<Argv = Record<string, string>, Flags =
     const {action, key} = plan.preview
     const question = this.question(plan.preview)
     return carryOut(this, plan, flags as ChangeFlags, {
-      ...{progress: `${action} ${key}`, planned: plannedText, done: changedText},
+      progress: `${action} ${key}`,
+      planned: plannedText,
+      done: changedText,
       ...(question !== undefined && {question}),
     })
   }

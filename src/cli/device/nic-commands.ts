@@ -81,8 +81,17 @@ export const containerNicFlags = {
 /** Names of options in Proxmox VE that differ from the flags. */
 const NAMES = dictionary<string>({vlan: 'tag', interface: 'name', gateway: 'gw', gateway6: 'gw6'})
 const TEXTS = [
-  ...['bridge', 'vlan', 'rate', 'mtu', 'model', 'queues'],
-  ...['interface', 'ip', 'gateway', 'ip6', 'gateway6'],
+  'bridge',
+  'vlan',
+  'rate',
+  'mtu',
+  'model',
+  'queues',
+  'interface',
+  'ip',
+  'gateway',
+  'ip6',
+  'gateway6',
 ] as const
 
 /** Options that cannot be removed. */

@@ -89,7 +89,10 @@ export abstract class GuestActionCommand<
     return carryOutAll<Guest, Preview, Change>(
       this,
       {
-        ...{targets: guests, several, nameOf, stages: () => this.stages(guests, flags)},
+        targets: guests,
+        several,
+        nameOf,
+        stages: () => this.stages(guests, flags),
         plan: async (guest) => this.plan(guest, flags),
         about: (guest) => ({action: this.verb, ...guestOnNode(guest), status: guest.status}),
         ...(this.review !== undefined && {review: async (plans) => this.review?.(plans, flags)}),

@@ -29,7 +29,9 @@ export abstract class GuestRenameCommand extends BaseCommand {
     const plan = await this.unwrap(configs.plan(guest, request))
     const commands = [{node, command: guestCommand(type, 'set', [vmid], set)}]
     const rename = {
-      ...{...plan, preview: {vmid, ...facts}, commands},
+      ...plan,
+      preview: {vmid, ...facts},
+      commands,
       apply: (options: Parameters<typeof plan.apply>[0]) => plan.apply(options).map((done) => ({...done, ...facts})),
     }
     const same = `${guestLabel(guest)} already has this name`

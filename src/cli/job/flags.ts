@@ -102,7 +102,13 @@ export function jobRequest(flags: JobFlagValues): Result<JobRequest, Failure> {
     notes === undefined ? noNotes : notesTemplate(notes),
   ]).map(([keep, template]) =>
     defined({
-      ...{comment, exclude, keep, node, pool, schedule, storage},
+      comment,
+      exclude,
+      keep,
+      node,
+      pool,
+      schedule,
+      storage,
       all: flags.all ? true : undefined,
       mode: flags.mode,
       compress: flags.compress === 'none' ? '0' : flags.compress,

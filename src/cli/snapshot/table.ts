@@ -44,7 +44,10 @@ export function snapshotRows({guest, set}: GuestSnapshots): SnapshotRow[] {
   return [
     ...set.snapshots.map((snapshot) => snapshotRow(guest, snapshot)),
     {
-      ...{vmid, ...(name !== undefined && {guest: name}), type, node},
+      vmid,
+      ...(name !== undefined && {guest: name}),
+      type,
+      node,
       name: CURRENT,
       current: true,
       ...(set.parent !== undefined && {parent: set.parent}),

@@ -38,8 +38,13 @@ export default class AutopilotNotify extends AutopilotCommand {
       .part(Outbox)
       .waiting()
       .map(({channel, createdAt, event, id, notBefore, service, text}) => ({
-        ...{channel, service, event, text, createdAt: new Date(createdAt).toISOString()},
-        ...{notBefore: new Date(notBefore).toISOString(), id},
+        channel,
+        service,
+        event,
+        text,
+        createdAt: new Date(createdAt).toISOString(),
+        notBefore: new Date(notBefore).toISOString(),
+        id,
       }))
     const {channels, file} = autopilot.settings
     return this.present(rows, {
@@ -62,7 +67,12 @@ export default class AutopilotNotify extends AutopilotCommand {
 
   private showHistory({state}: Autopilot): object {
     const rows = state.messages.sent(MOST_SENT).map(({channel, event, id, sentAt = 0, service, text}) => ({
-      ...{channel, service, event, sentAt: new Date(sentAt).toISOString(), text, id},
+      channel,
+      service,
+      event,
+      sentAt: new Date(sentAt).toISOString(),
+      text,
+      id,
     }))
     return this.present(rows, {
       columns: [

@@ -29,7 +29,10 @@ export default class AutopilotRestoreTest extends AutopilotCommand {
     for (const guest of await this.unwrap(tests.sweep(services))) this.note(sweptText(guest))
     return this.report(autopilot, services.length, RESTORE_TESTS, (onDone, onPhase) =>
       tests.start(services, {
-        ...{parallel: 1, signal: this.signal, onDone, onPhase},
+        parallel: 1,
+        signal: this.signal,
+        onDone,
+        onPhase,
         onNote: (text) => this.note(text),
       }),
     )

@@ -77,7 +77,8 @@ export default class AutopilotServe extends CredentialCommand {
           actions: actionsOf(autopilot, {
             start: (kind, service) => daemon.start(kind, [service], this.signal),
             restore: (service, order) => daemon.restore(service, order, this.signal),
-            ...{home: this.environment.home, fileWords: this.fileWords},
+            home: this.environment.home,
+            fileWords: this.fileWords,
           }),
           onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),
           assets: dashboardAssets(this.config.root),

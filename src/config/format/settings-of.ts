@@ -105,7 +105,13 @@ export function sourceOf({command, env, file, value}: RawSource, folders: Folder
 
 function creationOf({bridge, cores, diskSize, memory, pool, storage, tags, vmids}: RawCreation): CreationDefaults {
   return defined({
-    ...{cores, memoryBytes: bytesOf(memory, 'MiB'), diskBytes: bytesOf(diskSize, 'GiB'), bridge, storage, pool, tags},
+    cores,
+    memoryBytes: bytesOf(memory, 'MiB'),
+    diskBytes: bytesOf(diskSize, 'GiB'),
+    bridge,
+    storage,
+    pool,
+    tags,
     vmids: vmids === undefined ? undefined : parseVmidSpan(vmids).unwrapOr(undefined),
   })
 }

@@ -47,8 +47,12 @@ interface Flavour {
 }
 
 const PLAIN: Flavour = {
-  ...{bus: 'sata', nic: 'e1000', firmware: 'bios', tpm: false},
-  ...{memoryBytes: 2 * GIB, diskBytes: 32 * GIB},
+  bus: 'sata',
+  nic: 'e1000',
+  firmware: 'bios',
+  tpm: false,
+  memoryBytes: 2 * GIB,
+  diskBytes: 32 * GIB,
 }
 const VIRTIO = {bus: 'scsi', nic: 'virtio'} as const
 const WINDOWS: Flavour = {...PLAIN, memoryBytes: 4 * GIB, diskBytes: 64 * GIB}

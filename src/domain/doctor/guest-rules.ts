@@ -140,7 +140,8 @@ export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
       shared ? 'shared storage: does another cluster use it?' : `on ${node}`,
     ].join(', '),
     fix: proxmox(
-      ...['api', 'delete'],
+      'api',
+      'delete',
       `/nodes/${node}/storage/${storage}/content/${volume.replaceAll('/', '%2F')}`,
       '--wait',
     ),

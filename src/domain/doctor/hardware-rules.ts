@@ -26,10 +26,15 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
     const isHot = celsius >= (disk.type === 'hdd' ? HOT.hdd : HOT.other)
     const found: (Diagnosis | false)[] = [
       !/^(?:OK|PASSED|UNKNOWN)$/.test(health) && {
-        ...{...about, severity: 'error', message: 'disk is failing', evidence: `${evidence}, SMART: ${health}`},
+        ...about,
+        severity: 'error',
+        message: 'disk is failing',
+        evidence: `${evidence}, SMART: ${health}`,
       },
       (wearFraction >= WORN || leftMs < HALF_YEAR_MS) && {
-        ...{...about, severity: 'warning', message: `${Math.round(wearFraction * 100)}% worn`},
+        ...about,
+        severity: 'warning',
+        message: `${Math.round(wearFraction * 100)}% worn`,
         evidence: `${evidence}${forecast}`,
       },
       isHot && {...about, severity: 'warning', message: 'disk is too hot', evidence: `${evidence}, ${celsius} °C`},

@@ -66,7 +66,12 @@ function createClock(timeZone: string): ZonedClock {
 /** Returns a function from a time to a short text for people elsewhere: `21 Dec, 03:30 CET`. */
 export function momentsIn(timeZone: string): (timeMs: number) => string {
   const format = new Intl.DateTimeFormat('en-GB', {
-    ...{timeZone, day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit', timeZoneName: 'short'},
+    timeZone,
+    day: 'numeric',
+    month: 'short',
+    hour: '2-digit',
+    minute: '2-digit',
+    timeZoneName: 'short',
   })
   return (timeMs) => {
     const parts = new Map(format.formatToParts(timeMs).map(({type, value}) => [type, value]))

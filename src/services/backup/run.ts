@@ -59,7 +59,9 @@ export class BackupRunService extends Service {
     return (await this.prepare(listed, request)).map(({busy, guest, running, state}) => {
       return makePlan<BackupPreview, BackupResult>({
         preview: {
-          ...{...guestOnNode(guest), storage: state.storage, shared: state.shared},
+          ...guestOnNode(guest),
+          storage: state.storage,
+          shared: state.shared,
           busy: [...running, ...busy].map(({upid}) => upid),
         },
         apply: (options) => new ResultAsync(this.run(guest, request, options)),

@@ -36,7 +36,8 @@ export class BackupSubmission extends Service {
       this.backups.run(node, {
         ...options,
         ...pruning,
-        ...{vmid, storage},
+        vmid,
+        storage,
         // A backup server compresses by itself, and only VMs support fleecing.
         ...defined({
           compress: type === 'pbs' ? undefined : compress,

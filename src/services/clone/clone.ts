@@ -138,7 +138,11 @@ export class GuestCloneService extends Service {
       defined({vmids: vmidsOn?.(one.node)}),
     ])
     const creation: GuestCreateRequest = {
-      ...{name, start: false, waitFor: [], removeOnFailure: false, rootLogin: false},
+      name,
+      start: false,
+      waitFor: [],
+      removeOnFailure: false,
+      rootLogin: false,
       ...defined({node, vmid, memoryCeiling, overcommit}),
       layers: {
         requested: {...defined({pool, storage}), tags: source.tags},
@@ -148,7 +152,11 @@ export class GuestCloneService extends Service {
     }
     const clones = new PreparedClones(
       {
-        ...{request: creation, recipe: plainClones(source.type), copies: [source], linked, config},
+        request: creation,
+        recipe: plainClones(source.type),
+        copies: [source],
+        linked,
+        config,
         ...defined({description, format, snapshot}),
       },
       this.pve,
@@ -166,7 +174,11 @@ export class GuestCloneService extends Service {
     warnings: readonly string[],
   ): Plan<ClonePreview, ClonedGuest> {
     const factsOf = ({node, placement}: GuestPlace): ClonePreview => ({
-      ...{vmid, name, type, node, linked},
+      vmid,
+      name,
+      type,
+      node,
+      linked,
       source: {
         kind: source.template ? 'template' : 'guest',
         ...defined({name: source.name, vmid: source.vmid, node: source.node, snapshot}),

@@ -269,7 +269,9 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         })
       },
       task: (vmid) => ({
-        ...{node, vmid: from, type: type === 'qemu' ? 'qmclone' : 'vzclone'},
+        node,
+        vmid: from,
+        type: type === 'qemu' ? 'qmclone' : 'vzclone',
         // The task log of a container's clone may not contain the VMID. But a container can only be cloned once at a time, and
         // the new one exists from the start.
         isOurs: (log) =>

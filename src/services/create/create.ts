@@ -49,7 +49,12 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
     const {after, before, making, name, node, notes = [], parameters, placement, source, warnings} = guest
     return makePlan({
       preview: {
-        ...{vmid, name, type: this.preparation.creation.type, node, source, placement},
+        vmid,
+        name,
+        type: this.preparation.creation.type,
+        node,
+        source,
+        placement,
         steps: [...before, making, ...after],
         ...(notes.length > 0 && {notes}),
         parameters,
@@ -116,7 +121,9 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
       for (const text of warnings) options.onWarning?.(`${name}: ${text}`)
       const steps = [...made.value.steps, ...later]
       return {
-        ...{...facts, status, task},
+        ...facts,
+        status,
+        task,
         ...defined({steps: steps.length > 0 ? steps : undefined}),
         ...warned([...known, ...warnings]),
       }

@@ -278,8 +278,11 @@ class PreparedNewVms implements PreparedGuests {
     const storage = this.storageOn(node, resources)
     if (storage.isErr()) return storage.error.kind === 'refused' ? storage.error.message : []
     const question = {
-      ...{cloudInit: this.cloudInit, creation: creationOn(node, layers), hardware},
-      ...{storage: storage.value, sizes: this.volumes.sizes},
+      cloudInit: this.cloudInit,
+      creation: creationOn(node, layers),
+      hardware,
+      storage: storage.value,
+      sizes: this.volumes.sizes,
     }
     if (source.kind !== 'image' || source.image.kind !== 'url')
       return storageNeeds({...question, source: sourceOn(source, undefined)})

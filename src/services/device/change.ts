@@ -169,7 +169,10 @@ export class DeviceChanges extends Service {
         this.read(guest)
           .andThen((now) =>
             finish(now).map((after) => ({
-              ...{...change, node: now.guest.node, changed: true, ...after},
+              ...change,
+              node: now.guest.node,
+              changed: true,
+              ...after,
               ...defined({task}),
             })),
           )

@@ -92,7 +92,10 @@ export class NicService extends Service {
     const value = netValue(net, type)
     const bridge = net.get('bridge')
     return (checkBridge && bridge !== undefined ? this.bridgeOn(node, bridge) : okAsync(undefined)).map(() => ({
-      ...{action, key, facts: {nic: readNic(type, key, value)}, set: {[key]: value}},
+      action,
+      key,
+      facts: {nic: readNic(type, key, value)},
+      set: {[key]: value},
     }))
   }
 

@@ -116,7 +116,8 @@ export class DiskReleaseService extends Service {
                   ],
                   send: () =>
                     this.changes.devices.reassign(guest, key, {
-                      ...{vmid, key: place},
+                      vmid,
+                      key: place,
                       ...defined({digest: settings.digest, targetDigest: receiver.settings.digest}),
                     }),
                   finish: () =>

@@ -146,7 +146,10 @@ export class FileDownloadService extends Service {
     return ok(
       makePlan<DownloadPreview, DownloadedFile>({
         preview: {
-          ...{volume: volumeId(content, place, name), storage: place.storage, node: place.node, from},
+          volume: volumeId(content, place, name),
+          storage: place.storage,
+          node: place.node,
+          from,
           ...defined({sizeBytes}),
           changes,
         },

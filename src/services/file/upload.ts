@@ -105,7 +105,10 @@ export class FileUploadService extends Service {
     return ok(
       makePlan({
         preview: {
-          ...{volume: volumeId(content, place.value, name.value), storage, node, sizeBytes},
+          volume: volumeId(content, place.value, name.value),
+          storage,
+          node,
+          sizeBytes,
           ...defined({receiver}),
           replaces: before !== undefined,
         },

@@ -142,8 +142,12 @@ export class DeleteService extends Service {
     return [...vmids].map(
       (vmid) =>
         known.find((guest) => guest.vmid === vmid) ?? {
-          ...{vmid, type: template.type, node: template.node, status: 'unknown'},
-          ...{template: false, tags: []},
+          vmid,
+          type: template.type,
+          node: template.node,
+          status: 'unknown',
+          template: false,
+          tags: [],
         },
     )
   }

@@ -140,7 +140,9 @@ export class WaitService extends Service {
         return isStopped(wait) ? undefined : over
       },
       {
-        ...{clock, deadline, signal},
+        clock,
+        deadline,
+        signal,
         late: (why) => err(this.unfinished(wait, why)),
         pauseMs(looks) {
           onStep?.({text: `${guest.name ?? guest.vmid}: wait for ${missing(wait)}`})

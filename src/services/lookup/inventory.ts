@@ -155,7 +155,18 @@ function withReported(guest: Guest, reported: Guest | undefined): Guest {
   const {cpus, lock, name, node, status, tags, template, type, vmid, ...figures} = guest
   const shown = status === 'running' && RUNNING.has(reported.status) ? reported.status : status
   return defined({
-    ...{vmid, name, type, node, status: shown, template, tags},
-    ...{pool, lock, haState, cpus, cpuUsage, ...figures},
+    vmid,
+    name,
+    type,
+    node,
+    status: shown,
+    template,
+    tags,
+    pool,
+    lock,
+    haState,
+    cpus,
+    cpuUsage,
+    ...figures,
   })
 }

@@ -103,7 +103,12 @@ export class ReturnService extends Service {
       const moves = planned.moves.filter((move) => !isByHa(move))
       const {gone, starts} = planned
       const preview = {
-        ...{node, known: true, maintenance, moves, starts, gone},
+        node,
+        known: true,
+        maintenance,
+        moves,
+        starts,
+        gone,
         byHa: known.guests.filter((guest) => isByHa(guest)).map((guest) => guestRef(guest)),
         blocked: planned.blocked.filter((guest) => !isByHa(guest)),
         home: [...planned.home, ...origins.flatMap(({vmid}) => (wanted.elsewhere.has(vmid) ? [vmid] : []))],

@@ -96,7 +96,15 @@ export class TemplateBuildService extends Service {
     const deleted = keepImage ? [] : downloaded
     return makePlan({
       preview: {
-        ...{vmid, name: order.name, type: 'qemu', node, storage, serves, image, placement, parameters},
+        vmid,
+        name: order.name,
+        type: 'qemu',
+        node,
+        storage,
+        serves,
+        image,
+        placement,
+        parameters,
         steps: [...before, making, ...after, 'convert to a template', ...deleted.map((volume) => `delete ${volume}`)],
         ...(warnings.length > 0 && {warnings}),
       },
@@ -118,7 +126,12 @@ export class TemplateBuildService extends Service {
     resources: ClusterResources,
   ): Promise<Result<ServingTemplate[], Failure>> {
     const order = {
-      ...{name, image, checksum, layers, hardware: {options: {agent: agent ? '1' : '0'}}, notes: notesOf(image)},
+      name,
+      image,
+      checksum,
+      layers,
+      hardware: {options: {agent: agent ? '1' : '0'}},
+      notes: notesOf(image),
       ...(imageStorage !== undefined && {imageStorage}),
     }
     const templates: ServingTemplate[] = []

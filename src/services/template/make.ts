@@ -97,15 +97,24 @@ export class TemplateMaker extends Service {
         this.creations.preparation.prepare([
           {
             request: {
-              ...{name, layers, ...defined({node})},
+              name,
+              layers,
+              ...defined({node}),
               source: {kind: 'image', image: ref, ...defined({imageStorage})},
               hardware: {
-                ...{disks: [], nets: [], ...defined({firmware}), ...hardware},
+                disks: [],
+                nets: [],
+                ...defined({firmware}),
+                ...hardware,
                 options: {ostype: osType, ...defined({cpu}), ...hardware.options},
               },
               // This also adds the cloud-init drive.
               cloudInit: {...defined({user}), ip: ['dhcp']},
-              ...{start: false, waitFor: [], removeOnFailure: true, becomesTemplate: true, overcommit: true},
+              start: false,
+              waitFor: [],
+              removeOnFailure: true,
+              becomesTemplate: true,
+              overcommit: true,
               rootLogin: false,
             },
           },
@@ -141,7 +150,13 @@ export class TemplateMaker extends Service {
     return finished.map(({steps, warnings: later}) => {
       const warnings = [...vm.warnings, ...later]
       return {
-        ...{...facts, template: true, storage, image, builtAt, placement, task},
+        ...facts,
+        template: true,
+        storage,
+        image,
+        builtAt,
+        placement,
+        task,
         steps: [...made.value.steps, ...steps],
         ...(warnings.length > 0 && {warnings}),
       }

@@ -159,7 +159,16 @@ export class TemplateRefreshService extends Service {
       const {builtAt, image, node, steps, task, vmid, warnings = []} = made.value
       const all = [...checksumWarnings(judged.image), ...warnings, ...kept]
       return {
-        ...{vmid, name: guest.name, type: 'qemu', node, template: true, changed: true, image, builtAt, task, steps},
+        vmid,
+        name: guest.name,
+        type: 'qemu',
+        node,
+        template: true,
+        changed: true,
+        image,
+        builtAt,
+        task,
+        steps,
         ...defined({reason: judged.reason, warnings: all.length > 0 ? all : undefined}),
         previous,
       }
@@ -168,7 +177,10 @@ export class TemplateRefreshService extends Service {
 
   private orderOf({checksum, config, guest, image}: Judged, {imageStorage}: TemplateRefreshRequest) {
     return {
-      ...{image, checksum, node: guest.node, name: temporaryName(guest.name)},
+      image,
+      checksum,
+      node: guest.node,
+      name: temporaryName(guest.name),
       layers: {requested: creationLike(guest, config), nodeDefaults: {}, defaults: {}},
       hardware: hardwareLike(config),
       notes: String(config['description'] ?? ''),
@@ -282,7 +294,11 @@ function factsOf({guest, image, checksum, provenance, reason}: Judged): Template
   const warnings = checksumWarnings(image)
   const {builtAt} = provenance
   return {
-    ...{vmid: guest.vmid, name: guest.name, type: 'qemu', node: guest.node, builtAt},
+    vmid: guest.vmid,
+    name: guest.name,
+    type: 'qemu',
+    node: guest.node,
+    builtAt,
     ...defined({reason}),
     image: imageOf({image, checksum}),
     ...(warnings.length > 0 && {warnings}),

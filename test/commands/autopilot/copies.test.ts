@@ -65,7 +65,8 @@ describe('copies in other places', () => {
 
   async function run(...argv: string[]) {
     const {exitCode, json, stderr} = await cluster.run(['autopilot', ...argv, '--json'], {
-      ...{configDir: home, env: {HOMELAB_POLL_INTERVAL: '5ms'}},
+      configDir: home,
+      env: {HOMELAB_POLL_INTERVAL: '5ms'},
       runtime: {now: () => Date.now() + day * DAY_MS},
     })
     return {exitCode, stderr, result: json()}

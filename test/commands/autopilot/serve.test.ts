@@ -29,7 +29,9 @@ describe('autopilot serve', () => {
     const listening = new Promise<string>((resolve) => {
       const stdout = {isTTY, write: (text: Uint8Array | string) => resolve(String(text))}
       const running = runCommand(['autopilot', 'serve', '--listen', '127.0.0.1:0'], {
-        ...{configDir: home, env, runtime: {...runtime, stdout}},
+        configDir: home,
+        env,
+        runtime: {...runtime, stdout},
       })
       ended = (async () => running)()
       stop = () => running.signal('SIGTERM')
@@ -344,7 +346,8 @@ describe('the addresses of the dashboard', () => {
     {address, internal, family: address.includes(':') ? 'IPv6' : 'IPv4', netmask: '', mac: '', cidr: null, scopeid: 0},
   ]
   const interfaces = {
-    ...{lo: one('127.0.0.1', true), eth0: [...one('192.168.1.5'), ...one('fd00::5'), ...one('fe80::5')]},
+    lo: one('127.0.0.1', true),
+    eth0: [...one('192.168.1.5'), ...one('fd00::5'), ...one('fe80::5')],
     docker0: one('172.17.0.1'),
   } as never
   const names = (host: string, allowed: readonly string[] = [], from = interfaces) => namesOf(host, allowed, from)

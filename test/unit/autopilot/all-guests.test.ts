@@ -16,7 +16,12 @@ import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const guest = (vmid: number, name: string | undefined, more: Partial<Guest> = {}): Guest => ({
-  ...{vmid, type: 'qemu', node: 'a', status: 'running', template: false, tags: []},
+  vmid,
+  type: 'qemu',
+  node: 'a',
+  status: 'running',
+  template: false,
+  tags: [],
   ...(name !== undefined && {name}),
   ...more,
 })

@@ -11,7 +11,11 @@ import {outermost} from '../../../src/autopilot/programs/paths.js'
 
 describe('containers of a Compose project', () => {
   const service = (name: string, more: Partial<ComposeService> = {}): ComposeService => ({
-    ...{name, isJob: false, isOptional: false, binds: [], volumes: []},
+    name,
+    isJob: false,
+    isOptional: false,
+    binds: [],
+    volumes: [],
     ...more,
   })
   const container = (name: string, more: Partial<Container> = {}): Container => ({

@@ -41,8 +41,13 @@ describe('health checks inside a guest', () => {
 
   it('look at the status, the text and the certificate as from outside', () => {
     const script = insideCheck({
-      ...{...http, url: 'https://a.lan', verify_ssl: false, certificate_days: 14, contains: 'all fine'},
-      ...{json: {'state.ok': true}, expected_status: [200, 204]},
+      ...http,
+      url: 'https://a.lan',
+      verify_ssl: false,
+      certificate_days: 14,
+      contains: 'all fine',
+      json: {'state.ok': true},
+      expected_status: [200, 204],
     })!.script
     expect(script).to.contain('--max-time 2 ').and.to.contain('--insecure').and.to.contain('200|204) ;;')
     expect(script)

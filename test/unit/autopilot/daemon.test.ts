@@ -110,11 +110,13 @@ describe('the daemon', () => {
   function autopilotWith(settings: Partial<AutopilotSettings>, stateFolder?: string): StubAutopilot {
     const all = {
       file: 'lab.yaml',
-      ...{backup: {schedule: '03:30'}, copies: [], restoreTests: {}, services: [service('db')], timeZone: 'UTC'},
-      ...{
-        monitoring: {cluster: false, services: []},
-        updates: {mode: 'apply', schedule: '04:30', windowMs: 2 * HOUR_MS},
-      },
+      backup: {schedule: '03:30'},
+      copies: [],
+      restoreTests: {},
+      services: [service('db')],
+      timeZone: 'UTC',
+      monitoring: {cluster: false, services: []},
+      updates: {mode: 'apply', schedule: '04:30', windowMs: 2 * HOUR_MS},
       ...settings,
     } as unknown as AutopilotSettings
     const timing = {...systemClock, sleep, random: () => 0}
@@ -285,7 +287,7 @@ describe('the daemon', () => {
   })
 
   it('starts only what services are set up for', async () => {
-    const photos: ServiceSettings = {...{name: 'photos', type: 'generic'}, backup: true, paths: [], exclude: []}
+    const photos: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [], exclude: []}
     const wiki = {...service('wiki'), backup: false}
     const one = daemon({services: [photos, wiki]})
     const started = (kind: string, ...names: string[]) =>

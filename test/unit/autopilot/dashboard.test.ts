@@ -51,13 +51,20 @@ function settingsFor(names: readonly string[]): AutopilotSettings {
   return {
     ...DEFAULTS,
     backup: {
-      ...{schedule: '03:30', nodePaths: {}, backend: 'restic', repository: 's3:secret-bucket', retention: {last: 2}},
-      ...{compression: 'zstd', repositoryPassword: secret},
+      schedule: '03:30',
+      nodePaths: {},
+      backend: 'restic',
+      repository: 's3:secret-bucket',
+      retention: {last: 2},
+      compression: 'zstd',
+      repositoryPassword: secret,
     },
     monitoring: {
-      ...{...DEFAULTS.monitoring, cluster: true},
+      ...DEFAULTS.monitoring,
+      cluster: true,
       services: names.map((name) => ({
-        ...{name, dependsOn: []},
+        name,
+        dependsOn: [],
         checks: [
           {
             type: 'http',
@@ -75,17 +82,21 @@ function settingsFor(names: readonly string[]): AutopilotSettings {
 }
 
 const cluster: ClusterFacts = {
-  ...{quorate: true, unavailable: [], guests: []},
+  quorate: true,
+  unavailable: [],
+  guests: [],
   nodes: [{node: HOSTILE, status: 'online', cpuUsage: 0.5, memoryBytes: 4, memoryUsedBytes: 1}],
   storages: [
     {
-      ...{storage: HOSTILE, node: 'pve1', available: true, shared: true, content: []},
-      ...{
-        totalBytes: 100 * GIB,
-        usedBytes: 80 * GIB,
-        daysLeft: 5.5,
-        history: [{time: NOW / 1000 - 86_400, usedBytes: GIB}],
-      },
+      storage: HOSTILE,
+      node: 'pve1',
+      available: true,
+      shared: true,
+      content: [],
+      totalBytes: 100 * GIB,
+      usedBytes: 80 * GIB,
+      daysLeft: 5.5,
+      history: [{time: NOW / 1000 - 86_400, usedBytes: GIB}],
     },
   ],
 }
@@ -530,7 +541,9 @@ describe('dashboard', () => {
     autopilot.change(
       newAutopilot({
         settings: {...settings, copies, restoreTests: {...DEFAULTS.restoreTests, schedule: '2026-03-01 05:00'}},
-        ...{state, health, timing: new FakeClock(NOW)},
+        state,
+        health,
+        timing: new FakeClock(NOW),
       }),
     )
     expect(await read('/')).to.contain(coming)

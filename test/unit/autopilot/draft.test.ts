@@ -11,11 +11,23 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const guest = (vmid: number, name: string, node: string, more: Partial<Guest> = {}): Guest => ({
-  ...{vmid, name, type: 'qemu', node, status: 'running', template: false, tags: []},
+  vmid,
+  name,
+  type: 'qemu',
+  node,
+  status: 'running',
+  template: false,
+  tags: [],
   ...more,
 })
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({
-  ...{storage: name, node, shared: true, available: true, content: ['backup'], totalBytes: 10, usedBytes: 1},
+  storage: name,
+  node,
+  shared: true,
+  available: true,
+  content: ['backup'],
+  totalBytes: 10,
+  usedBytes: 1,
   ...more,
 })
 
@@ -112,6 +124,10 @@ function load(text: string) {
   } as unknown as AppEnvironment
   const file = new URL(import.meta.url).pathname
   return loadAutopilot(environment, {
-    ...{file, text, timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}},
+    file,
+    text,
+    timeZone: 'UTC',
+    signal: new AbortController().signal,
+    onUnapproved: () => {},
   })
 }

@@ -36,7 +36,8 @@ describe('drills', () => {
   })
 
   const options = (answer: ManualStep | 'interrupted') => ({
-    ...{parallel: 1, signal: new AbortController().signal},
+    parallel: 1,
+    signal: new AbortController().signal,
     ask: async (task: string) => {
       done.push(task)
       clock.advance(120_000)

@@ -5,7 +5,8 @@ import type {Turn} from '../../../src/autopilot/state/messages.js'
 
 const MINUTE_MS = 60_000
 const RULES = {
-  ...{cooldownMs: 60 * MINUTE_MS, remedy: 'To see more: homelab doctor'},
+  cooldownMs: 60 * MINUTE_MS,
+  remedy: 'To see more: homelab doctor',
   timeText: (time: number) => `minute ${time / MINUTE_MS}`,
 }
 

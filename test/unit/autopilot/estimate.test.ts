@@ -95,11 +95,18 @@ describe('estimate of storage', () => {
 
 describe('the room for backups of guests', () => {
   const storage = (name: string, node: string, totalGib: number, more: Partial<NodeStorage> = {}): NodeStorage => ({
-    ...{storage: name, node, available: true, shared: true, content: ['backup']},
-    ...{totalBytes: totalGib * GIB, usedBytes: 10 * GIB, ...more},
+    storage: name,
+    node,
+    available: true,
+    shared: true,
+    content: ['backup'],
+    totalBytes: totalGib * GIB,
+    usedBytes: 10 * GIB,
+    ...more,
   })
   const need = (name: string, node: string, fullGib: number, now = 0) => ({
-    ...{place: {storage: name, node}, backups: {now}},
+    place: {storage: name, node},
+    backups: {now},
     vzdump: {nowBytes: 5 * GIB, fullBytes: fullGib * GIB},
     pbs: {nowBytes: GIB, fullBytes: 2 * GIB},
   })
@@ -113,7 +120,10 @@ describe('the room for backups of guests', () => {
     const rooms = roomOn(storages, [...needs, need('pbs', 'a', 500), need('gone', 'a', 1)])
     const [nas, local, other, server] = rooms
     expect(nas).to.deep.equal({
-      ...{storage: 'nas', neededBytes: 100 * GIB, availableBytes: 95 * GIB, missingBytes: 5 * GIB},
+      storage: 'nas',
+      neededBytes: 100 * GIB,
+      availableBytes: 95 * GIB,
+      missingBytes: 5 * GIB,
     })
     expect(local).to.include({node: 'a', missingBytes: 5 * GIB})
     expect(other).to.deep.include({node: 'b'}).and.not.to.have.property('missingBytes')

@@ -34,7 +34,8 @@ const CONTEXTS: Readonly<Record<string, readonly object[]>> = {
   '.backup.restore_testing': [{schedule: '03:00'}],
   '.monitoring.maintenance': [{schedule: '03:00', duration: '1h'}],
   '.services': SERVICES.map(({type}) => ({
-    ...{name: 'one', type},
+    name: 'one',
+    type,
     ...(type === 'docker' && {compose: '/srv/one'}),
     ...(type.startsWith('plugin') && {plugin: 'one'}),
   })),

@@ -27,8 +27,14 @@ describe('the autopilot file', () => {
   }
   const OPTIONS = {timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}}
   const environment = (cwd = folder): AppEnvironment => ({
-    ...{env: {PASSWORD: 'from env'}, cwd, home: folder, configDir: folder, dataDir: folder},
-    ...{uid: process.getuid?.(), version: '1', unique: () => 'x'},
+    env: {PASSWORD: 'from env'},
+    cwd,
+    home: folder,
+    configDir: folder,
+    dataDir: folder,
+    uid: process.getuid?.(),
+    version: '1',
+    unique: () => 'x',
   })
   const problems = async (text: string, services?: Readonly<Record<string, string>>): Promise<string[]> => {
     const failed = (await load(text, services))._unsafeUnwrapErr()
@@ -377,7 +383,8 @@ services:
       },
       {name: 'quiet', checks: [], dependsOn: []},
       {
-        ...{name: 'nginx', dependsOn: []},
+        name: 'nginx',
+        dependsOn: [],
         checks: [{type: 'command', command, outputs: ['active'], timeoutMs: 5000}],
       },
     ])

@@ -10,7 +10,13 @@ import {StubPve} from '../../helpers/stub-pve.js'
 
 const DAY = 86_400
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({
-  ...{storage: name, node, shared: false, available: true, content: [], totalBytes: 100, usedBytes: 50},
+  storage: name,
+  node,
+  shared: false,
+  available: true,
+  content: [],
+  totalBytes: 100,
+  usedBytes: 50,
   ...more,
 })
 const names = (list: readonly NodeStorage[]): string[] => list.map((one) => `${one.storage} ${one.node}`)

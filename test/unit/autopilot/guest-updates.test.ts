@@ -23,7 +23,10 @@ const guest: Guest = {vmid: 101, name: 'shop', type: 'qemu', node: 'a', status: 
 const RUN = '20260102-030405-abcd'
 const NAME = `homelab-${RUN}`
 const snapshot = (name: string, more: Partial<Snapshot> = {}): Snapshot => ({
-  ...{name, ram: false, automatic: false, createdAt: '2026-01-01T00:00:00.000Z'},
+  name,
+  ram: false,
+  automatic: false,
+  createdAt: '2026-01-01T00:00:00.000Z',
   ...more,
 })
 

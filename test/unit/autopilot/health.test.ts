@@ -25,18 +25,17 @@ class Checks {
     const observed = results.map((text): Observation => {
       const [, name = '', problem, needed] = /^(\w+)([!?]?)(?:<(.*))?$/.exec(text)!
       return {
-        ...{
-          ...service(name),
-          event: 'service_down',
-          at: this.#now,
-          dependsOn: needed?.split(',').map((one) => service(one)) ?? [],
-        },
+        ...service(name),
+        event: 'service_down',
+        at: this.#now,
+        dependsOn: needed?.split(',').map((one) => service(one)) ?? [],
         ...(problem === '!' && {problem: 'broken'}),
         ...(problem === '?' && {problem: 'cannot check: ping is not permitted'}),
       }
     })
     const rules = {
-      ...{failureThreshold: this.failureThreshold, successThreshold: this.successThreshold},
+      failureThreshold: this.failureThreshold,
+      successThreshold: this.successThreshold,
       inMaintenance: ({name}: Monitored) => this.maintained.has(name),
     }
     const {changes, health} = judge(observed, this.health, rules, this.#now)
@@ -75,7 +74,11 @@ describe('health', () => {
 
   it('has to be checked again at once where it is not certain yet', () => {
     const health = (name: string, state: Health['state'], count = 0, cause?: string): Health => ({
-      ...{...service(name), state, count, since: 0, checkedAt: 0},
+      ...service(name),
+      state,
+      count,
+      since: 0,
+      checkedAt: 0,
       ...(cause !== undefined && {cause: service(cause)}),
     })
     const all = new Map([health('up', 'up'), health('down', 'down')].map((one) => [one.name, one]))

@@ -116,7 +116,9 @@ describe('installing updates', () => {
     }
     const updates = [{name: 'a', installed: '1', available: '2'}]
     expect((await apply(0))._unsafeUnwrap()).to.deep.equal({
-      ...{updates, needsRestart: true, warnings: ['b is only partly installed']},
+      updates,
+      needsRestart: true,
+      warnings: ['b is only partly installed'],
     })
     const failed = (await apply(100))._unsafeUnwrapErr()
     expect(failed).to.deep.include({message: 'apt failed: b: no room (log: /var/log/apt/term.log)', details: {updates}})

@@ -50,7 +50,8 @@ describe('restore tests', () => {
     })
     const run = (usual: readonly string[]): string =>
       spawnSync('/bin/sh', ['-c', systemCheck(usual).script], {
-        ...{encoding: 'utf8', env: {PATH: `${folder}:${process.env.PATH}`}},
+        encoding: 'utf8',
+        env: {PATH: `${folder}:${process.env.PATH}`},
       }).stdout
     expect(run([])).to.equal('a.service failed\nb.service failed\n')
     expect(run(['a.service failed'])).to.equal('b.service failed\n')

@@ -37,7 +37,10 @@ class Home {
 
   private constructor(database: Awaited<ReturnType<typeof memoryDatabase>>, more: Partial<AutopilotSettings>) {
     const channel: Channel = {
-      ...{name: 'phone', type: 'command', on: new Set(EVENT_GROUPS['failure']), check: async () => ok(undefined)},
+      name: 'phone',
+      type: 'command',
+      on: new Set(EVENT_GROUPS['failure']),
+      check: async () => ok(undefined),
       send: async (message) => (this.messages.push(message), ok(undefined)),
     }
     const monitoring = {...DEFAULTS.monitoring, cluster: true, services: this.services, uplink: []}
@@ -69,9 +72,16 @@ class Home {
     if (this.isAway) return err(failure('unreachable', 'Cannot list the cluster resources: pve1 timed out'))
     const storage = {node: 'pve1', storage: 'nas', shared: true, available: true, content: []}
     return ok({
-      ...{quorate: true, unavailable: [], nodes: [{node: 'pve1', status: 'online'}]},
+      quorate: true,
+      unavailable: [],
+      nodes: [{node: 'pve1', status: 'online'}],
       guests: this.services.map(({name}, at) => ({
-        ...{vmid: 100 + at, name, node: 'pve1', type: 'qemu', template: false, tags: []},
+        vmid: 100 + at,
+        name,
+        node: 'pve1',
+        type: 'qemu',
+        template: false,
+        tags: [],
         status: this.stopped === name ? 'stopped' : 'running',
       })),
       storages: [{...storage, totalBytes: 100 * GIB, usedBytes: this.usedBytes}],
@@ -166,7 +176,10 @@ describe('messages', () => {
   it('arrive without their text if the channel does not accept that', async () => {
     const sent: Message[] = []
     const mail: Channel = {
-      ...{name: 'mail', type: 'email', on: new Set(EVENT_GROUPS['all']), check: async () => ok(undefined)},
+      name: 'mail',
+      type: 'email',
+      on: new Set(EVENT_GROUPS['all']),
+      check: async () => ok(undefined),
       send: async (message) =>
         message.text.includes('SPAM') ? err(failure('refused', 'this is spam')) : (sent.push(message), ok(undefined)),
     }
@@ -184,7 +197,11 @@ describe('messages', () => {
     const said: string[] = []
     const busy = failure('unreachable', '451 greylisted', {details: {isBusy: true}})
     const channel = (name: string, send: Channel['send']): Channel => ({
-      ...{name, type: 'email', on: new Set(EVENT_GROUPS['failure']), check: async () => ok(undefined), send},
+      name,
+      type: 'email',
+      on: new Set(EVENT_GROUPS['failure']),
+      check: async () => ok(undefined),
+      send,
     })
     const phone = channel('phone', async ({title}) => (said.push(title), ok(undefined)))
     const home = await Home.open({channels: [phone, channel('mail', async () => err(busy))]})

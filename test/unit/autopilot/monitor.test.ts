@@ -19,7 +19,9 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 const ping = (host: string): HealthCheck => ({type: 'ping', host, timeoutMs: 1})
 
 const service = (name: string, more: Partial<ServiceChecks> = {}): ServiceChecks => ({
-  ...{name, dependsOn: [], checks: [ping(name)]},
+  name,
+  dependsOn: [],
+  checks: [ping(name)],
   ...more,
 })
 
@@ -41,12 +43,23 @@ class Lab {
       {node: 'pve2', status: 'online'},
     ],
     guests: ['db', 'web'].map((name, at) => ({
-      ...{vmid: 100 + at, name, node: `pve${at + 1}`, type: 'qemu', status: 'running', template: false, tags: []},
+      vmid: 100 + at,
+      name,
+      node: `pve${at + 1}`,
+      type: 'qemu',
+      status: 'running',
+      template: false,
+      tags: [],
     })),
     storages: [],
   })
   settings: MonitoringSettings = {
-    ...{intervalMs: 0, failureThreshold: 3, successThreshold: 1, maintenance: [], services: [], cluster: false},
+    intervalMs: 0,
+    failureThreshold: 3,
+    successThreshold: 1,
+    maintenance: [],
+    services: [],
+    cluster: false,
     uplink: [ping('1.1.1.1'), ping('9.9.9.9')],
   }
 
@@ -174,7 +187,10 @@ describe('monitoring', () => {
     const gone = service('gone', {guest: {type: 'vm', vmid: 999}})
     const container = service('dns', {guest: {type: 'lxc'}})
     expect(await lab.check(...guests, gone, container)).to.include({
-      ...{web: 'node pve2', git: 'node pve2', gone: 'down', dns: 'down'},
+      web: 'node pve2',
+      git: 'node pve2',
+      gone: 'down',
+      dns: 'down',
     })
     expect(lab.health.last().get('web')?.problem).to.equal('the state of web is unknown')
   })
@@ -201,7 +217,10 @@ describe('monitoring', () => {
     lab.cluster = err(failure('unreachable', 'no answer'))
     const silent = service('git', {guest: {type: 'vm'}, checks: []})
     expect(await lab.check(...guests, silent)).to.deep.equal({
-      ...{db: 'up', web: 'up', git: 'Proxmox VE API', 'Proxmox VE API': 'down'},
+      db: 'up',
+      web: 'up',
+      git: 'Proxmox VE API',
+      'Proxmox VE API': 'down',
     })
   })
 
@@ -238,7 +257,10 @@ describe('monitoring', () => {
     lab.set(({nodes}) => ({
       nodes: nodes.map((node) => ({
         ...node,
-        ...{memoryBytes: 100, memoryUsedBytes: 99, diskBytes: 100, diskUsedBytes: 50},
+        memoryBytes: 100,
+        memoryUsedBytes: 99,
+        diskBytes: 100,
+        diskUsedBytes: 50,
       })),
       unavailable: nodes.map(({node}) => ({...storage, node})),
     }))

@@ -44,7 +44,8 @@ class OneNode implements UpgradingNodes {
   look = async (node: string, withBackups: boolean): Promise<NodeView> => {
     this.did.push(withBackups ? 'look at backups' : 'look')
     return {
-      ...{node, activity: {tasks: this.tasks, guests: [], activeStorages: ['nas']}},
+      node,
+      activity: {tasks: this.tasks, guests: [], activeStorages: ['nas']},
       cluster: ok({quorate: true, members, votes: new Map(), hasHa: false}),
       system: this.silent
         ? err(failure('unreachable', 'no route', {hint: 'Look at its cable'}))

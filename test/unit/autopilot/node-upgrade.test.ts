@@ -10,7 +10,9 @@ import {
 import {failure} from '../../../src/domain/failure.js'
 
 const clusterOf = (size: number, more: Partial<ClusterView> = {}): ClusterView => ({
-  ...{quorate: true, votes: new Map(), hasHa: false},
+  quorate: true,
+  votes: new Map(),
+  hasHa: false,
   members: Array.from({length: size}, (_, at) => ({node: `pve${at + 1}`, online: true})),
   ...more,
 })

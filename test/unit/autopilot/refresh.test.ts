@@ -24,11 +24,22 @@ interface Service {
 type File = Readonly<Record<string, unknown>> & {readonly services: readonly Service[] | null}
 
 const guest = (vmid: number, name = `guest-${vmid}`): Guest => ({
-  ...{vmid, name, type: vmid % 2 === 0 ? 'qemu' : 'lxc', node: vmid % 3 === 0 ? 'b' : 'a'},
-  ...{status: 'running', template: false, tags: []},
+  vmid,
+  name,
+  type: vmid % 2 === 0 ? 'qemu' : 'lxc',
+  node: vmid % 3 === 0 ? 'b' : 'a',
+  status: 'running',
+  template: false,
+  tags: [],
 })
 const storage = (name: string, node: string, shared = true): NodeStorage => ({
-  ...{storage: name, node, shared, available: true, content: ['backup'], totalBytes: 10, usedBytes: 1},
+  storage: name,
+  node,
+  shared,
+  available: true,
+  content: ['backup'],
+  totalBytes: 10,
+  usedBytes: 1,
 })
 
 describe('an autopilot file that is brought up to date', () => {
@@ -49,7 +60,11 @@ describe('an autopilot file that is brought up to date', () => {
     fs.writeFileSync(file, text, {mode: 0o600})
     const environment = {env: {}, cwd: folder, home: folder, configDir: folder, dataDir: folder, unique: () => ''}
     return loadAutopilot(environment as unknown as AppEnvironment, {
-      ...{file, text, timeZone: 'UTC', signal: new AbortController().signal, onUnapproved: () => {}},
+      file,
+      text,
+      timeZone: 'UTC',
+      signal: new AbortController().signal,
+      onUnapproved: () => {},
     })
   }
   const refresh = async (text: string, guests: readonly Guest[]) => {

@@ -18,7 +18,10 @@ describe('a changed autopilot file', () => {
   it('is not used if another content of it was approved', async () => {
     const file = path.join(home.path, 'project.yaml')
     const environment = {
-      ...{env: {HOMELAB_CONFIG_DIR: home.path}, home: home.path, cwd: home.path, uid: process.getuid?.()},
+      env: {HOMELAB_CONFIG_DIR: home.path},
+      home: home.path,
+      cwd: home.path,
+      uid: process.getuid?.(),
       unique: () => String(Math.random()),
     } as unknown as AppEnvironment
     const trust = async () => (await approve(file, digestOf(file), environment))._unsafeUnwrap()

@@ -110,8 +110,12 @@ describe('the storage that backups need', () => {
 
   it('is that of the archives of guests, and half of their disks without any', async () => {
     const archive = (days: number, sizeMib: number, more: object = {}) => ({
-      ...{time: new Date(NOW - days * DAY).toISOString(), sizeBytes: sizeMib * MIB, format: 'vma.zst'},
-      ...{vmid: 1, notes: markOf('20260101-033000-abcd', 'db'), ...more},
+      time: new Date(NOW - days * DAY).toISOString(),
+      sizeBytes: sizeMib * MIB,
+      format: 'vma.zst',
+      vmid: 1,
+      notes: markOf('20260101-033000-abcd', 'db'),
+      ...more,
     })
     guestBackups = [
       ...[archive(1, 30), archive(2, 20, {notes: 'by hand'}), archive(3, 10)],

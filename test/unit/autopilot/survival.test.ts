@@ -69,8 +69,12 @@ function arrange(
   const isGuest = die.chance(0.6)
   const host = isGuest || die.chance(0.5) ? undefined : die.pick(['attic', 'pve2'])
   const service: ServiceSettings = {
-    ...{name, type: isGuest ? 'vm' : 'generic', backup: true, exclude: []},
-    ...{paths: isGuest ? [] : ['/srv'], ...(host !== undefined && {host: {destination: `root@${host}`}})},
+    name,
+    type: isGuest ? 'vm' : 'generic',
+    backup: true,
+    exclude: [],
+    paths: isGuest ? [] : ['/srv'],
+    ...(host !== undefined && {host: {destination: `root@${host}`}}),
   }
   const node = die.pick(NODES)
   const disk = onStorage(node)
@@ -82,7 +86,10 @@ function arrange(
     ...(die.chance(0.9)
       ? [
           {
-            ...{key: name, id: isGuest ? `${volume}${name}` : name, place: 'backup', time: die.between(1, 1e6)},
+            key: name,
+            id: isGuest ? `${volume}${name}` : name,
+            place: 'backup',
+            time: die.between(1, 1e6),
             lost: isGuest ? backup.lost : at([HERE]),
           },
         ]
@@ -91,7 +98,10 @@ function arrange(
       die.chance(0.7)
         ? [
             {
-              ...{key: `${name}@${copy.name}`, id: `${name}-${copy.name}`, place: copy.name, time: die.between(1, 1e6)},
+              key: `${name}@${copy.name}`,
+              id: `${name}-${copy.name}`,
+              place: copy.name,
+              time: die.between(1, 1e6),
               lost: new Set(copy.lost),
             },
           ]
@@ -133,7 +143,10 @@ describe('what is left after a loss', () => {
         const real = location === undefined ? lost : [location]
         const isNear = location === undefined ? !isElsewhere : location === HOME
         return {
-          ...{name, prune: true, backup, ...(location !== undefined && {location})},
+          name,
+          prune: true,
+          backup,
+          ...(location !== undefined && {location}),
           lost: [...real, name, ...(isNear ? [HOME] : [])],
         }
       })
@@ -216,7 +229,11 @@ describe('what is left after a loss', () => {
       })
       .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
     const services = ['photos', 'db'].map((one) => ({
-      ...{name: one, type: one === 'db' ? 'vm' : 'generic', backup: true, paths: ['/srv'], exclude: []},
+      name: one,
+      type: one === 'db' ? 'vm' : 'generic',
+      backup: true,
+      paths: ['/srv'],
+      exclude: [],
     }))
     const database = await memoryDatabase()
     const left = async (lost: string, host = '10.0.0.5') => {
@@ -244,7 +261,11 @@ describe('what is left after a loss', () => {
       .with(GuestRepository, {config: () => okAsync({})})
       .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
     const services = ['generic', 'vm'].map((type) => ({
-      ...{name: type === 'vm' ? 'db' : 'photos', type, backup: true, paths: [], exclude: []},
+      name: type === 'vm' ? 'db' : 'photos',
+      type,
+      backup: true,
+      paths: [],
+      exclude: [],
     }))
     const database = await memoryDatabase()
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, database, connect: async () => ok(pve)})
@@ -356,8 +377,10 @@ describe('what is left after a loss', () => {
     fs.writeFileSync(file, text, {mode: 0o600})
     const read = variablesOf(file, {file, home: '/', env: {}, timeZone: 'UTC'})()._unsafeUnwrap()
     expect(read).to.deep.equal({
-      ...{SSL_CERT_FILE: path.join(folder, 'nas.pem'), RCLONE_CONFIG: path.join(path.dirname(folder), 'r.conf')},
-      ...{RESTIC_CACERT: '/ca.pem', AWS_ACCESS_KEY_ID: 'lab'},
+      SSL_CERT_FILE: path.join(folder, 'nas.pem'),
+      RCLONE_CONFIG: path.join(path.dirname(folder), 'r.conf'),
+      RESTIC_CACERT: '/ca.pem',
+      AWS_ACCESS_KEY_ID: 'lab',
     })
     fs.rmSync(folder, {recursive: true})
   })

@@ -19,7 +19,11 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {dice} from '../../helpers/random-clusters.js'
 
 const service: ServiceSettings = {
-  ...{name: 'shop', type: 'vm', backup: true, paths: [], exclude: []},
+  name: 'shop',
+  type: 'vm',
+  backup: true,
+  paths: [],
+  exclude: [],
   update: {strategy: 'apt', snapshot: true, restart: false},
 }
 const OPTIONS = {parallel: 1, signal: new AbortController().signal}

@@ -16,7 +16,8 @@ describe('addresses in a list', () => {
         ? okAsync({addresses: [{address: '192.0.2.1'}]})
         : errAsync(failure('conflict', 'it is busy', {details: {reason: reasons[vmid]}}))
     const found = await withAddresses(type, guests.slice(0, count), {
-      ...{note: (text: string) => notes.push(text), pve: new StubPve().with(AddressService, {find})},
+      note: (text: string) => notes.push(text),
+      pve: new StubPve().with(AddressService, {find}),
       signal: new AbortController().signal,
     })
     expect(found.map(({ipAddresses}) => ipAddresses)).to.deep.equal([

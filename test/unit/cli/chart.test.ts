@@ -14,7 +14,10 @@ const at = (minute: number): string => new Date(Date.UTC(2026, 0, 31, 12, minute
 const history = (...values: (number | undefined)[]): Measured[] =>
   values.map((cpu, i) => ({time: at(i), ...(cpu !== undefined && {cpu})}))
 const cpu = (more: Partial<Figure<Measured>> = {}): Figure<Measured> => ({
-  ...{label: 'CPU', now: '50%', then: (point) => point.cpu, format: asPercent},
+  label: 'CPU',
+  now: '50%',
+  then: (point) => point.cpu,
+  format: asPercent,
   ...more,
 })
 const style = {ascii: true, width: 80}

@@ -4,8 +4,15 @@ import type {ClusterHealth} from '../../../src/services/cluster/health.js'
 
 const GIB = 2 ** 30
 const node = (name: string, more = {}) => ({
-  ...{node: name, status: 'online', version: '9.1.4', loadAverage: [0.5, 0.25, 0], cpuUsage: 0.5},
-  ...{memoryUsedBytes: GIB, memoryBytes: 4 * GIB, uptimeSeconds: 90_000, storages: []},
+  node: name,
+  status: 'online',
+  version: '9.1.4',
+  loadAverage: [0.5, 0.25, 0],
+  cpuUsage: 0.5,
+  memoryUsedBytes: GIB,
+  memoryBytes: 4 * GIB,
+  uptimeSeconds: 90_000,
+  storages: [],
   ...more,
 })
 const lines = (overview: object): string[] =>
@@ -30,8 +37,14 @@ describe('the state of a cluster, for people', () => {
     }
     expect(
       lines({
-        ...{name: 'lab', standalone: false, quorate: true, votes: {total: 3, online: 2, needed: 2}},
-        ...{nodes: [node('a', {storages})], quorumDevice: device, ceph: 'HEALTH_OK', remarks: ['no backup']},
+        name: 'lab',
+        standalone: false,
+        quorate: true,
+        votes: {total: 3, online: 2, needed: 2},
+        nodes: [node('a', {storages})],
+        quorumDevice: device,
+        ceph: 'HEALTH_OK',
+        remarks: ['no backup'],
         ha: {master: 'a', services: [{}, {}]},
       }),
     ).to.deep.equal([

@@ -22,10 +22,21 @@ describe('what a command line and a file say of a container', () => {
     }
     expect(mergeContainerOptions({}, file)).to.deep.equal(file)
     expect(mergeContainerOptions({oci: 'b', memory: 4}, file)).to.deep.equal({
-      ...{oci: 'b', linked: true, ip: 'dhcp', vlan: '5', diskSize: 1, cores: 2, memory: 4},
+      oci: 'b',
+      linked: true,
+      ip: 'dhcp',
+      vlan: '5',
+      diskSize: 1,
+      cores: 2,
+      memory: 4,
     })
     expect(mergeContainerOptions({nets: ['none'], rootfs: 'r'}, file)).to.deep.equal({
-      ...{template: 'a', linked: true, nets: ['none'], rootfs: 'r', cores: 2, memory: 3},
+      template: 'a',
+      linked: true,
+      nets: ['none'],
+      rootfs: 'r',
+      cores: 2,
+      memory: 3,
     })
     expect(mergeContainerOptions({cores: undefined}, file)).to.deep.equal(file)
   })
@@ -53,7 +64,10 @@ describe('what a command line and a file say of a container', () => {
     })
     const others = {swap: 2 ** 29, dns: ['192.0.2.1, 192.0.2.2'], searchDomain: 'lab', onBoot: false}
     expect(request(others)._unsafeUnwrap().setup.options).to.deep.equal({
-      ...{swap: 512, nameserver: '192.0.2.1 192.0.2.2', searchdomain: 'lab', onboot: false},
+      swap: 512,
+      nameserver: '192.0.2.1 192.0.2.2',
+      searchdomain: 'lab',
+      onboot: false,
     })
     const full = request({nets: ['ip=dhcp'], bridge: 'vmbr1'})._unsafeUnwrap()
     expect(full.setup.nets).to.have.length(1)

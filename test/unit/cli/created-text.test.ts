@@ -5,7 +5,13 @@ import type {CreatedGuest, GuestSource} from '../../../src/services/create/repor
 describe('what people read of a new guest', () => {
   const guest = (source: GuestSource, more: object = {}) =>
     createdText({
-      ...{vmid: 104, name: 'web', type: 'qemu', node: 'pve1', status: 'stopped', source, task: {durationSeconds: 3}},
+      vmid: 104,
+      name: 'web',
+      type: 'qemu',
+      node: 'pve1',
+      status: 'stopped',
+      source,
+      task: {durationSeconds: 3},
       ...more,
     } as CreatedGuest)
 

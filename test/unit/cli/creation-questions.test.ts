@@ -7,23 +7,34 @@ import type {Guest} from '../../../src/domain/guest.js'
 
 const GIB = 1024 ** 3
 const node = (name: string, usedGib: number, status: 'offline' | 'online' = 'online') => ({
-  ...{node: name, status, cpus: 4, cpuUsage: 0.25, memoryBytes: 32 * GIB, memoryUsedBytes: usedGib * GIB},
+  node: name,
+  status,
+  cpus: 4,
+  cpuUsage: 0.25,
+  memoryBytes: 32 * GIB,
+  memoryUsedBytes: usedGib * GIB,
 })
 const storage = (name: string, on: string, content: string[], available = true) => ({
-  ...{
-    storage: name,
-    node: on,
-    available,
-    shared: name === 'nas',
-    type: 'dir',
-    content,
-    totalBytes: 100 * GIB,
-    usedBytes: 0,
-  },
+  storage: name,
+  node: on,
+  available,
+  shared: name === 'nas',
+  type: 'dir',
+  content,
+  totalBytes: 100 * GIB,
+  usedBytes: 0,
 })
 const template: Guest = {
-  ...{vmid: 9000, name: 'debian', type: 'qemu', node: 'pve1', status: 'stopped', template: true, tags: []},
-  ...{cpus: 3, memoryBytes: GIB, diskBytes: 5 * GIB},
+  vmid: 9000,
+  name: 'debian',
+  type: 'qemu',
+  node: 'pve1',
+  status: 'stopped',
+  template: true,
+  tags: [],
+  cpus: 3,
+  memoryBytes: GIB,
+  diskBytes: 5 * GIB,
 }
 const around = (more: Partial<Surroundings> = {}): Surroundings => ({
   type: 'qemu',
@@ -38,8 +49,12 @@ const around = (more: Partial<Surroundings> = {}): Surroundings => ({
     ],
   },
   settings: {
-    ...{name: 'lab', file: 'config.yaml', endpoints: [], trust: {kind: 'system'}},
-    ...{defaults: {cores: 6}, nodes: {pve1: {bridge: 'vmbr9'}}},
+    name: 'lab',
+    file: 'config.yaml',
+    endpoints: [],
+    trust: {kind: 'system'},
+    defaults: {cores: 6},
+    nodes: {pve1: {bridge: 'vmbr9'}},
   },
   keys: ['/home/me/.ssh/id.pub'],
   bridges: async (name) => [`vmbr0`, `of-${name}`],

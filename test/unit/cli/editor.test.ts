@@ -6,8 +6,10 @@ import type {Runtime} from '../../../src/cli/process/runtime.js'
 describe('a text in an editor', () => {
   const edit = (env: Record<string, string>, [stdin, stderr] = [false, false]) =>
     editText('cores: 2\n', 'db.yaml', {
-      ...{env: {PATH: '/usr/bin:/bin', ...env}, stdin: {isTTY: stdin}},
-      ...{stdout: {isTTY: false}, stderr: {isTTY: stderr}},
+      env: {PATH: '/usr/bin:/bin', ...env},
+      stdin: {isTTY: stdin},
+      stdout: {isTTY: false},
+      stderr: {isTTY: stderr},
     } as unknown as Runtime)
 
   it('is what was saved, in a file that nobody else can read', async () => {

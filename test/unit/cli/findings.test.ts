@@ -4,7 +4,10 @@ import {disconnected, type Finding} from '../../../src/domain/doctor/finding.js'
 import {failure} from '../../../src/domain/failure.js'
 
 const finding = (subject: string, more: Partial<Finding> = {}): Finding => ({
-  ...{check: 'backups', severity: 'warning', subject, message: 'no backup'},
+  check: 'backups',
+  severity: 'warning',
+  subject,
+  message: 'no backup',
   ...more,
 })
 

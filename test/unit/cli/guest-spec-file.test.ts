@@ -12,8 +12,12 @@ import {processRuntime} from '../../../src/cli/process/runtime.js'
 
 const schema = z.strictObject({
   ...fieldsOf(guestOptions),
-  ...{name: specField.text, template: specField.text, onBoot: specField.flag, cores: specField.count},
-  ...{memory: specField.memory, diskSize: specField.disk},
+  name: specField.text,
+  template: specField.text,
+  onBoot: specField.flag,
+  cores: specField.count,
+  memory: specField.memory,
+  diskSize: specField.disk,
   disks: specField.list,
   cloudInit: z.optional(z.strictObject({user: specField.text, sshKeys: specField.list})),
 })
@@ -63,7 +67,13 @@ describe('a file that describes a guest', () => {
       'template: 9000\nonBoot: yes\nstart: Off\ncores: "2"\nname: 007\ntags: [1.10, &a web]\npool: *a\ncloudInit: {<<: {user: ops}}\n',
     )
     expect(spec._unsafeUnwrap()).to.deep.equal({
-      ...{template: '9000', onBoot: true, start: false, cores: 2, name: '007', tags: ['1.10', 'web'], pool: 'web'},
+      template: '9000',
+      onBoot: true,
+      start: false,
+      cores: 2,
+      name: '007',
+      tags: ['1.10', 'web'],
+      pool: 'web',
       cloudInit: {user: 'ops'},
     })
   })

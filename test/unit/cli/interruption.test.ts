@@ -14,15 +14,18 @@ describe('an interruption', () => {
     for (const upid of ['UPID:a:', 'UPID:b:', 'UPID:c:']) interruption.started(upid)
     interruption.ended('UPID:b:')
     const running = {
-      ...{upid: 'UPID:a:', details: {running: ['UPID:a:', 'UPID:c:']}},
+      upid: 'UPID:a:',
+      details: {running: ['UPID:a:', 'UPID:c:']},
       hint: 'to wait for it again: homelab proxmox task wait UPID:a: UPID:c:',
     }
     expect(interruption.asFailure(failure('unexpected', 'aborted'))).to.deep.equal({
-      ...{kind: 'terminated', message: 'terminated; the task is still running'},
+      kind: 'terminated',
+      message: 'terminated; the task is still running',
       ...running,
     })
     expect(interruption.withRunning(failure('timeout', 'late'))).to.deep.equal({
-      ...{kind: 'timeout', message: 'late'},
+      kind: 'timeout',
+      message: 'late',
       ...running,
     })
     expect(interruption.withRunning(failure('locked', 'busy'))).to.deep.equal(failure('locked', 'busy'))

@@ -86,7 +86,8 @@ describe('columns', () => {
     ])
     const several = sortRows([], all, 'net:desc')._unsafeUnwrapErr()
     expect(several).to.deep.include({
-      ...{kind: 'usage', hint: 'use one of netInBytes, netOutBytes'},
+      kind: 'usage',
+      hint: 'use one of netInBytes, netOutBytes',
       details: {flag: 'sort', value: 'net', known: ['netInBytes', 'netOutBytes']},
     })
     expect(selectColumns(all, [''])._unsafeUnwrapErr().message).to.include('unknown column')

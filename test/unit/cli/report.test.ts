@@ -13,7 +13,9 @@ describe('a failure', () => {
     const runtime = {env, stderr: {isTTY: false, write: (text: string) => void (written += text)}} as unknown as Runtime
     await reportLine('warning', 'late', runtime)
     const failed = failure('task-failed', 'no backup:\n\n  disk full ', {
-      ...{hint: 'free some space,\nthen try again', upid: UPID, taskLog: ['copying', 'no space left']},
+      hint: 'free some space,\nthen try again',
+      upid: UPID,
+      taskLog: ['copying', 'no space left'],
     })
     await reportFailure(failed, runtime, false)
     return written.replaceAll('\u001B', '^')
@@ -49,7 +51,9 @@ hint: free some space, then try again
 describe('what became of several targets', () => {
   const ok = (target: string): TargetResult<object> => ({target, ok: true, value: {size: 1}})
   const failed = (target: string, kind: 'not-found' | 'refused'): TargetResult<object> => ({
-    ...{target, ok: false, error: failure(kind, 'it failed')},
+    target,
+    ok: false,
+    error: failure(kind, 'it failed'),
   })
   const cases: readonly [what: string, done: readonly TargetResult<object>[], requested: number, code: number][] = [
     ['nothing', [], 0, 0],

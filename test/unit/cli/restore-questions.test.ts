@@ -5,7 +5,14 @@ import type {Backup} from '../../../src/domain/backup/backup.js'
 import type {Answers} from '../../../src/cli/terminal/questions.js'
 
 const backup = (volume: string, time: string, guest?: string): Backup => ({
-  ...{volume, time, vmid: 100, type: 'qemu', protected: false, storage: 'nas', node: 'pve1', shared: true},
+  volume,
+  time,
+  vmid: 100,
+  type: 'qemu',
+  protected: false,
+  storage: 'nas',
+  node: 'pve1',
+  shared: true,
   ...(guest !== undefined && {guest}),
 })
 const BACKUPS = [

@@ -52,7 +52,9 @@ describe('a program of this machine', () => {
 
   it('may be missing', async () => {
     expect((await run('', {program: 'no-such-program'}))._unsafeUnwrapErr()).to.deep.equal({
-      ...{kind: 'not-supported', message: 'cannot start no-such-program: program not found', hint: 'install it'},
+      kind: 'not-supported',
+      message: 'cannot start no-such-program: program not found',
+      hint: 'install it',
       details: {program: 'no-such-program'},
     })
   })

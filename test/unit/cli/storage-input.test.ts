@@ -5,7 +5,11 @@ import type {StorageDefinition} from '../../../src/domain/storage/definition.js'
 
 const NO_FLAGS = {'all-nodes': false, 'password-stdin': false} as Parameters<typeof settingsFrom>[0]
 const nas: StorageDefinition = {
-  ...{storage: 'nas', type: 'nfs', content: ['iso'], shared: true, enabled: true},
+  storage: 'nas',
+  type: 'nfs',
+  content: ['iso'],
+  shared: true,
+  enabled: true,
   options: {server: '192.0.2.1'},
 }
 

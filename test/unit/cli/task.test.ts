@@ -8,11 +8,13 @@ import type {TaskOutcome} from '../../../src/domain/task/task.js'
 
 const upid = (id: number): string => `UPID:pve${id}:00000001:00000001:6B017633:vzdump:10${id}:root@pam:`
 const ended = (id: number, outcome: TaskOutcome, exitStatus: string) => ({
-  ...{target: upid(id), ok: true as const},
+  target: upid(id),
+  ok: true as const,
   value: {upid: upid(id), outcome, exitStatus, durationSeconds: 1},
 })
 const failed = (id: number, kind: 'task-failed' | 'timeout', details = {}) => ({
-  ...{target: upid(id), ok: false as const},
+  target: upid(id),
+  ok: false as const,
   error: failure(kind, `it ended\nwith ${kind}`, {details}),
 })
 

@@ -9,12 +9,28 @@ import {Typist} from '../../helpers/typist.js'
 
 const GIB = 1024 ** 3
 const guest = (vmid: number, name: string, more: Partial<Guest> = {}): Guest => ({
-  ...{vmid, name, type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []},
-  ...{cpuUsage: 0.1, memoryUsedBytes: vmid * GIB, diskReadBytes: 0, diskWriteBytes: 0, netInBytes: 0, netOutBytes: 0},
+  vmid,
+  name,
+  type: 'qemu',
+  node: 'pve1',
+  status: 'running',
+  template: false,
+  tags: [],
+  cpuUsage: 0.1,
+  memoryUsedBytes: vmid * GIB,
+  diskReadBytes: 0,
+  diskWriteBytes: 0,
+  netInBytes: 0,
+  netOutBytes: 0,
   ...more,
 })
 const task = (upid: string, startedAt: string, state: TaskSummary['state']): TaskSummary => ({
-  ...{upid, startedAt, state, node: 'pve1', type: 'vzdump', user: 'root@pam'},
+  upid,
+  startedAt,
+  state,
+  node: 'pve1',
+  type: 'vzdump',
+  user: 'root@pam',
 })
 const GUESTS = [
   guest(1, 'web', {cpuUsage: 0.9}),
@@ -33,8 +49,13 @@ const sample = (atMs: number, guests: readonly Guest[] = GUESTS): Sample => ({
     guests,
     nodes: [{node: 'pve1', status: 'online', cpuUsage: 0.2, memoryBytes: 32 * GIB, memoryUsedBytes: 8 * GIB}],
     storages: ['local', 'nas'].map((storage) => ({
-      ...{storage, node: 'pve1', available: true, shared: storage === 'nas', content: []},
-      ...{totalBytes: 100 * GIB, usedBytes: storage === 'nas' ? 90 * GIB : GIB},
+      storage,
+      node: 'pve1',
+      available: true,
+      shared: storage === 'nas',
+      content: [],
+      totalBytes: 100 * GIB,
+      usedBytes: storage === 'nas' ? 90 * GIB : GIB,
     })),
   },
   tasks: TASKS,

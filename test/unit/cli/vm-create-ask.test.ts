@@ -96,14 +96,38 @@ describe('what a command line and a file say of a VM', () => {
   it('turns words into hardware', () => {
     const hardware = (ask: VmOptions) => request({empty: true, ...ask})._unsafeUnwrap().hardware
     const sent = hardware({
-      ...{osType: 'l26', machine: 'i440fx', cpu: 'host', numa: true, sockets: 2, balloon: '1GiB', agent: true},
-      ...{onBoot: true, protection: false, startup: '2', description: 'a', scsihw: 'lsi', vga: 'std', serial: true},
+      osType: 'l26',
+      machine: 'i440fx',
+      cpu: 'host',
+      numa: true,
+      sockets: 2,
+      balloon: '1GiB',
+      agent: true,
+      onBoot: true,
+      protection: false,
+      startup: '2',
+      description: 'a',
+      scsihw: 'lsi',
+      vga: 'std',
+      serial: true,
       options: {kvm: false, hotplug: 'disk', cpu: 'kvm64'},
     })
     expect(sent.options).to.deep.equal({
-      ...{ostype: 'l26', machine: 'pc', cpu: 'kvm64', numa: 1, sockets: 2, balloon: 1024, agent: '1'},
-      ...{onboot: 1, protection: 0, startup: 'order=2', description: 'a', scsihw: 'lsi', vga: 'std'},
-      ...{kvm: '0', hotplug: 'disk'},
+      ostype: 'l26',
+      machine: 'pc',
+      cpu: 'kvm64',
+      numa: 1,
+      sockets: 2,
+      balloon: 1024,
+      agent: '1',
+      onboot: 1,
+      protection: 0,
+      startup: 'order=2',
+      description: 'a',
+      scsihw: 'lsi',
+      vga: 'std',
+      kvm: '0',
+      hotplug: 'disk',
     })
     expect(sent.serial).to.equal(true)
     expect(hardware({disks: ['none'], nets: ['none']})).to.deep.include({diskless: true, netless: true, disks: []})

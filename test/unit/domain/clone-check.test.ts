@@ -5,7 +5,11 @@ import {cloneObstacle, type CloneQuestion} from '../../../src/domain/create/clon
 import type {Guest} from '../../../src/domain/guest.js'
 
 const storage = (name: string, node: string, more = {}) => ({
-  ...{storage: name, node, available: true, shared: name === 'nas', content: ['images', 'rootdir']},
+  storage: name,
+  node,
+  available: true,
+  shared: name === 'nas',
+  content: ['images', 'rootdir'],
   ...more,
 })
 const resources: ClusterResources = {

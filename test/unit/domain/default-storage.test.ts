@@ -6,7 +6,13 @@ import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 
 const GIB = 2 ** 30
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({
-  ...{storage: name, node, available: true, shared: false, content: ['images'], totalBytes: 10 * GIB, usedBytes: GIB},
+  storage: name,
+  node,
+  available: true,
+  shared: false,
+  content: ['images'],
+  totalBytes: 10 * GIB,
+  usedBytes: GIB,
   ...more,
 })
 

@@ -37,7 +37,13 @@ const brief = (found: readonly Diagnosis[]) =>
   ])
 
 const guest = (vmid: number, name: string, more: Partial<Guest> = {}): Guest => ({
-  ...{vmid, name, type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []},
+  vmid,
+  name,
+  type: 'qemu',
+  node: 'pve1',
+  status: 'running',
+  template: false,
+  tags: [],
   ...more,
 })
 const DB = guest(100, 'db')
@@ -45,7 +51,13 @@ const GIT = guest(101, 'git', {node: 'pve2'})
 const DNS = guest(200, 'dns', {type: 'lxc'})
 
 const storage = (name: string, node: string, more: Partial<StorageOnNode> = {}): StorageOnNode => ({
-  ...{storage: name, node, available: true, shared: false, content: ['backup'], totalBytes: 1000, usedBytes: 100},
+  storage: name,
+  node,
+  available: true,
+  shared: false,
+  content: ['backup'],
+  totalBytes: 1000,
+  usedBytes: 100,
   volumes: [],
   ...more,
 })
@@ -71,7 +83,10 @@ describe('doctor: nodes', () => {
 
   const members = (...online: readonly boolean[]) => online.map((on, index) => ({node: `pve${index + 1}`, online: on}))
   const device = (connected: boolean): QuorumDevice => ({
-    ...{host: '192.0.2.9:5403', state: connected ? 'Connected' : 'Connect failed', connected, votes: 1},
+    host: '192.0.2.9:5403',
+    state: connected ? 'Connected' : 'Connect failed',
+    connected,
+    votes: 1,
   })
   for (const [title, quorate, nodes, qdevice, expected] of [
     ['all there', true, members(true, true, true), undefined, []],
@@ -119,7 +134,10 @@ describe('doctor: nodes', () => {
 
   const times = (...offsets: readonly number[]) =>
     offsets.map((clockOffsetSeconds, index) => ({
-      ...{node: `pve${index + 1}`, timezone: 'UTC', time: '', utcOffsetSeconds: 0},
+      node: `pve${index + 1}`,
+      timezone: 'UTC',
+      time: '',
+      utcOffsetSeconds: 0,
       clockOffsetSeconds,
     }))
   for (const [offsets, expected] of [
@@ -277,7 +295,8 @@ describe('doctor: storages', () => {
 describe('doctor: guests', () => {
   it('have no locks that were left behind', () => {
     const lock = (one: Guest, code?: string): GuestLock => ({
-      ...{guest: one, lock: 'backup'},
+      guest: one,
+      lock: 'backup',
       ...(code !== undefined && {refused: {code}}),
     })
     const locks = [lock(DB), lock(DNS, 'not-supported'), lock(GIT, 'refused'), {guest: GIT}]
@@ -287,15 +306,21 @@ describe('doctor: guests', () => {
   })
 
   const backup = (vmid: number, days: number, more = {}) => ({
-    ...{vmid, content: 'backup', guestType: 'qemu' as const, createdAt: daysAgo(days)},
+    vmid,
+    content: 'backup',
+    guestType: 'qemu' as const,
+    createdAt: daysAgo(days),
     volume: `nas:backup/vzdump-qemu-${vmid}-2027_01_01-00_00_00.vma.zst`,
     ...more,
   })
   const job = {id: 'nightly', enabled: true, all: true, exclude: [], mode: 'snapshot', options: {}} as const
   const backups = (more: Partial<BackupFacts>) =>
     backupFindings({
-      ...{guests: [DB, GIT, guest(9000, 'debian', {template: true})], nodes: new Set(['pve1', 'pve2']), jobs: [job]},
-      ...{storages: [storage('local', 'pve1'), storage('local', 'pve2')], nowMs: NOW},
+      guests: [DB, GIT, guest(9000, 'debian', {template: true})],
+      nodes: new Set(['pve1', 'pve2']),
+      jobs: [job],
+      storages: [storage('local', 'pve1'), storage('local', 'pve2')],
+      nowMs: NOW,
       ...more,
     })
   const on = (...volumes: readonly ReturnType<typeof backup>[]) => [
@@ -378,7 +403,10 @@ describe('doctor: guests', () => {
     const config = {rootfs: 'nas:200/vm-200-disk-0.raw,size=4G', unused0: volume}
     expect(unusedDiskFindings([{guest: DNS, config}], [DNS], [nas])).to.deep.equal([
       {
-        ...{severity: 'info', subject: 'dns', message: 'unused disk unused0', evidence: `${volume}, 1 KiB`},
+        severity: 'info',
+        subject: 'dns',
+        message: 'unused disk unused0',
+        evidence: `${volume}, 1 KiB`,
         fix: 'homelab proxmox lxc disk remove dns unused0',
       },
     ])
@@ -386,7 +414,10 @@ describe('doctor: guests', () => {
 
   it('have no forgotten snapshots', () => {
     const snapshot = (name: string, days: number, more = {}) => ({
-      ...{name, createdAt: daysAgo(days), ram: false, automatic: false},
+      name,
+      createdAt: daysAgo(days),
+      ram: false,
+      automatic: false,
       ...more,
     })
     const snapshots = [

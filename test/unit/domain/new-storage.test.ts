@@ -90,7 +90,11 @@ describe('a new storage', () => {
 
   it('has options whose default need not be written', () => {
     const definition: StorageDefinition = {
-      ...{storage: 'disk', type: 'dir', content: [], shared: false, enabled: true},
+      storage: 'disk',
+      type: 'dir',
+      content: [],
+      shared: false,
+      enabled: true,
       options: {path: '/x', is_mountpoint: 1, preallocation: 'off'},
     }
     for (const [option, value, same] of [

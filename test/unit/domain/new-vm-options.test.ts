@@ -151,8 +151,15 @@ describe('the options of a new VM', () => {
       hardware: hardware({options: {machine: 'pc', cpu: 'host', vga: 'std', hotplug: 'disk'}, serial: true}),
     })
     expect(made).to.include({
-      ...{machine: 'pc', cpu: 'host', vga: 'std', serial0: 'socket', hotplug: 'disk'},
-      ...{memory: 8192, cores: 4, tags: 'prod;web', pool: 'lab'},
+      machine: 'pc',
+      cpu: 'host',
+      vga: 'std',
+      serial0: 'socket',
+      hotplug: 'disk',
+      memory: 8192,
+      cores: 4,
+      tags: 'prod;web',
+      pool: 'lab',
     })
   })
 

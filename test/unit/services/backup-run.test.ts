@@ -15,7 +15,13 @@ import {StorageCheck} from '../../../src/services/storage/check.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const guest = (vmid: number, node = 'a'): Guest => ({
-  ...{vmid, name: `g${vmid}`, type: 'qemu', node, status: 'running', template: false, tags: []},
+  vmid,
+  name: `g${vmid}`,
+  type: 'qemu',
+  node,
+  status: 'running',
+  template: false,
+  tags: [],
 })
 const db = guest(101)
 const no = failure('permission', 'no')

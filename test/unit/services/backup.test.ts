@@ -289,8 +289,13 @@ describe('waiting for a backup', () => {
 
 describe('beginning a backup', () => {
   const task = (id: number, state: TaskSummary['state'] = 'running'): TaskSummary => ({
-    ...{upid: `UPID:a:0000000${id}:00000001:6B01763${id}:vzdump:101:root@pam:`, node: 'a', type: 'vzdump', id: '101'},
-    ...{user: 'root@pam', state, startedAt: ''},
+    upid: `UPID:a:0000000${id}:00000001:6B01763${id}:vzdump:101:root@pam:`,
+    node: 'a',
+    type: 'vzdump',
+    id: '101',
+    user: 'root@pam',
+    state,
+    startedAt: '',
   })
   const send = async (pve: StubPve, wish: object, {guest = db, type = 'nfs'} = {}) =>
     pve
@@ -369,7 +374,12 @@ describe('beginning a backup', () => {
 
 describe('pruning backups', () => {
   const plan: PrunePreview = {
-    ...{storage: 'nas', node: 'a', vmid: 101, type: 'qemu', keep: 'keep-last=1', removed: 1},
+    storage: 'nas',
+    node: 'a',
+    vmid: 101,
+    type: 'qemu',
+    keep: 'keep-last=1',
+    removed: 1,
     backups: [
       {volume: NEW.volume, time: '', mark: 'keep'},
       {volume: OLD.volume, time: '', mark: 'remove'},

@@ -16,8 +16,13 @@ const resources = {
   guests: [source],
   nodes: nodes.map((node) => ({node, status: 'online' as const, memoryBytes: 2 ** 34, memoryUsedBytes: 0})),
   storages: nodes.map((node) => ({
-    ...{storage: 'nas', node, available: true, shared: true, content: ['images']},
-    ...{totalBytes: 2 ** 40, usedBytes: 0},
+    storage: 'nas',
+    node,
+    available: true,
+    shared: true,
+    content: ['images'],
+    totalBytes: 2 ** 40,
+    usedBytes: 0,
   })),
 }
 
@@ -47,7 +52,9 @@ describe('cloning', () => {
     const here = setUp(okAsync(upidOf(1)))
     expect((await here.clone('a'))._unsafeUnwrap()).to.include({vmid: 101, node: 'a', status: 'stopped'})
     expect(here.guests.clone.firstCall.args[1]).to.deep.equal({
-      ...{newid: 101, name: 'copy', full: true},
+      newid: 101,
+      name: 'copy',
+      full: true,
       description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000Z -->',
     })
     const there = setUp(okAsync(upidOf(1)))

@@ -67,7 +67,8 @@ describe('changing a configuration', () => {
     expect(
       await change({pending, configs: [{memory: 512, cores: 2}]}, {set: {memory: '1024', cores: '3'}}),
     ).to.deep.include({
-      ...{changed: true, pendingRestart: ['memory']},
+      changed: true,
+      pendingRestart: ['memory'],
       changes: [{key: 'memory', before: 512, after: 1024}],
     })
     expect(await change({pending: [field('memory', {value: '512'})]}, more)).to.deep.include({

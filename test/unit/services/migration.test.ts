@@ -22,7 +22,12 @@ const NO_HURRY = {deadline: Number.MAX_SAFE_INTEGER}
 
 describe('a drain and others', () => {
   const guest = (vmid: number, more: Partial<LabGuest> = {}): LabGuest => ({
-    ...{vmid, type: 'qemu', node: 'n1', status: 'running', memoryBytes: GIB, pinned: false},
+    vmid,
+    type: 'qemu',
+    node: 'n1',
+    status: 'running',
+    memoryBytes: GIB,
+    pinned: false,
     ...more,
   })
   const NODES = new Map(['n1', 'n2'].map((node) => [node, 16 * GIB]))
@@ -107,7 +112,12 @@ describe('a drain and others', () => {
 })
 
 const journal: DrainJournal = {
-  ...{version: 1, node: 'n1', run: 'ours', begunAt: '', phase: 'draining', blocked: 'fail'},
+  version: 1,
+  node: 'n1',
+  run: 'ours',
+  begunAt: '',
+  phase: 'draining',
+  blocked: 'fail',
   steps: [{vmid: 100, type: 'qemu', state: 'planned', action: 'move', to: 'n2', manner: 'online', memoryBytes: GIB}],
 }
 
@@ -271,8 +281,16 @@ describe('what a failed move means', () => {
 
 describe('a move with a journal', () => {
   const step: JournalledMove = {
-    ...{vmid: 100, type: 'qemu', from: 'n1', to: 'n2', manner: 'online', memoryBytes: GIB},
-    ...{copies: false, begun: false, before: 'begun', undone: 'planned'},
+    vmid: 100,
+    type: 'qemu',
+    from: 'n1',
+    to: 'n2',
+    manner: 'online',
+    memoryBytes: GIB,
+    copies: false,
+    begun: false,
+    before: 'begun',
+    undone: 'planned',
   }
   const setUp = (guests: Guest[], moved: Failure | {node: string}, writes = Infinity) => {
     const {pve} = world({guests})

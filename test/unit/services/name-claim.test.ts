@@ -10,7 +10,13 @@ import {StubPve} from '../../helpers/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmdestroy:105:root@pam:'
 const guest = (vmid: number, name = 'web'): Guest => ({
-  ...{vmid, name, type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []},
+  vmid,
+  name,
+  type: 'qemu',
+  node: 'a',
+  status: 'stopped',
+  template: false,
+  tags: [],
 })
 
 describe('the name of a new guest', () => {

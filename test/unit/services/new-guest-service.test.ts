@@ -72,7 +72,8 @@ describe('making guests from nothing', () => {
       101,
       'web',
       {
-        ...{name: 'web', smbios1: 'uuid=ours'},
+        name: 'web',
+        smbios1: 'uuid=ours',
         description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000Z -->',
       },
     ])

@@ -40,7 +40,10 @@ describe('pools', () => {
       return (await plan.apply({deadline: 9}))._unsafeUnwrap()
     }
     expect(await change(['g100', 'g101'], ['nas', 'usb'], false)).to.deep.equal({
-      ...{pool: 'lab', vmids: [101], storages: ['usb'], changed: true},
+      pool: 'lab',
+      vmids: [101],
+      storages: ['usb'],
+      changed: true,
     })
     expect(await change(['g100', 'g101'], ['nas', 'usb'], true))
       .to.include({changed: true})

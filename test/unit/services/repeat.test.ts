@@ -44,8 +44,12 @@ describe('a task whose answer is lost', () => {
   const upidOf = (n: number) => `UPID:a:0000000${n}:00000001:00000001:qmsnapshot:101:root@pam:`
   const task = {node: 'a', type: 'qmsnapshot', vmid: 101}
   const summary = (n: number): TaskSummary => ({
-    ...{upid: upidOf(n), node: 'a', type: 'qmsnapshot', user: 'root@pam'},
-    ...{state: 'running', startedAt: '1970-01-01T00:00:00Z'},
+    upid: upidOf(n),
+    node: 'a',
+    type: 'qmsnapshot',
+    user: 'root@pam',
+    state: 'running',
+    startedAt: '1970-01-01T00:00:00Z',
   })
 
   it('is found among those of the node, and not started twice', async () => {

@@ -47,7 +47,13 @@ async function restore(
     return fails[what]
   }
   const prepared = {
-    ...{backup, type, kind: inPlace ? 'in-place' : 'copy', node: 'a', placement: {}, running, warnings: []},
+    backup,
+    type,
+    kind: inPlace ? 'in-place' : 'copy',
+    node: 'a',
+    placement: {},
+    running,
+    warnings: [],
     route: {via: 'api'},
     request: {live: false, safetyCopy: true, ...request},
     plan: {

@@ -12,8 +12,14 @@ import {StubPve} from '../../helpers/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const restored: Backup = {
-  ...{volume: 'x:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst', vmid: 101, type: 'qemu', protected: false},
-  ...{time: '2026-01-02T03:04:05Z', storage: 'x', node: 'a', shared: true},
+  volume: 'x:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst',
+  vmid: 101,
+  type: 'qemu',
+  protected: false,
+  time: '2026-01-02T03:04:05Z',
+  storage: 'x',
+  node: 'a',
+  shared: true,
 }
 const volume = 'x:backup/vzdump-qemu-101-2026_01_03-03_04_05.vma.zst'
 const task = {upid: 'UPID:a:', outcome: 'ok', exitStatus: 'OK', durationSeconds: 1} as const

@@ -8,7 +8,12 @@ import {StorageCheck, type SpaceNeed} from '../../../src/services/storage/check.
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const lvm: StorageState = {
-  ...{storage: 'lvm', type: 'lvmthin', content: ['images'], enabled: true, active: true, shared: false},
+  storage: 'lvm',
+  type: 'lvmthin',
+  content: ['images'],
+  enabled: true,
+  active: true,
+  shared: false,
   freeBytes: 10,
 }
 const elsewhere = {storage: 'nas', node: 'b', available: true, shared: true, content: ['images']} as NodeStorage

@@ -11,11 +11,22 @@ import {StorageService} from '../../../src/services/storage/storages.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const definition = (storage: string, more: Partial<StorageDefinition> = {}): StorageDefinition => ({
-  ...{storage, type: 'dir', content: ['iso'], shared: false, enabled: true, options: {}},
+  storage,
+  type: 'dir',
+  content: ['iso'],
+  shared: false,
+  enabled: true,
+  options: {},
   ...more,
 })
 const row = (storage: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({
-  ...{storage, node, available: true, shared: false, content: ['iso'], totalBytes: 100, usedBytes: 25},
+  storage,
+  node,
+  available: true,
+  shared: false,
+  content: ['iso'],
+  totalBytes: 100,
+  usedBytes: 25,
   ...more,
 })
 const BOUNDS = {parallel: 1}

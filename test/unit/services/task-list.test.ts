@@ -35,7 +35,9 @@ describe('the list of tasks', () => {
 
   it('has the newest first, and says where only our own are listed', async () => {
     expect(await setUp().list({limit: 3})).to.deep.equal({
-      ...{tasks: ['a 12 error', 'b 12 error', 'a 11 warning'], missing: [], ownOnly: ['b']},
+      tasks: ['a 12 error', 'b 12 error', 'a 11 warning'],
+      missing: [],
+      ownOnly: ['b'],
     })
   })
 

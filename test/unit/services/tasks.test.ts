@@ -46,7 +46,10 @@ describe('waiting for a task', () => {
     const told: unknown[] = []
     const waitOptions = {deadline: 1e9, pollIntervalMs: 700, onTask: (upid?: string) => told.push(upid)}
     expect((await service.wait(UPID, 'clone', waitOptions))._unsafeUnwrap()).to.deep.equal({
-      ...{upid: UPID, outcome: 'ok', exitStatus: 'OK', durationSeconds: 2.1},
+      upid: UPID,
+      outcome: 'ok',
+      exitStatus: 'OK',
+      durationSeconds: 2.1,
     })
     expect(clock.slept).to.deep.equal([700, 700, 700])
     expect(told).to.deep.equal([UPID, undefined])
@@ -144,8 +147,12 @@ describe('stopping a task', () => {
 
 describe('the task of a lost answer', () => {
   const task = (id: number): TaskSummary => ({
-    ...{upid: `UPID:a:0000000${id}:00000001:6B017633:qmclone:9000:root@pam:`, node: 'a', type: 'qmclone'},
-    ...{user: 'root@pam', state: 'running', startedAt: ''},
+    upid: `UPID:a:0000000${id}:00000001:6B017633:qmclone:9000:root@pam:`,
+    node: 'a',
+    type: 'qmclone',
+    user: 'root@pam',
+    state: 'running',
+    startedAt: '',
   })
   const find = async (lists: TaskSummary[][], more: object = {}, signal?: AbortSignal) => {
     const {clock, pve, tasks} = setUp(running)

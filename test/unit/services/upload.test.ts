@@ -88,7 +88,11 @@ async function upload(course: Course): Promise<string> {
     yield BYTES
   }
   const planned = await pve.service(FileUploadService).plan({
-    ...{content: 'iso', name: 'a.iso', overwrite: false, ignoreSpace: false, verify: false},
+    content: 'iso',
+    name: 'a.iso',
+    overwrite: false,
+    ignoreSpace: false,
+    verify: false,
     source: {sizeBytes: 10, repeatable: true, pieces: stream, ...source} as never,
     ...request,
   })

@@ -58,7 +58,11 @@ describe('a cluster of three in detail', () => {
     await cluster.make(['n2 qemu', {vmid: 100}])
     const upid: string = await cluster.call('POST /nodes/n2/qemu/100/status/stop')
     const answer = await new Router(routes, frontDoorChecks).handle(cluster.world, {
-      ...{method: 'GET', path: `/nodes/n1/tasks/${upid}/log`, params: {}, user: 'root@pam', via: 'n3'},
+      method: 'GET',
+      path: `/nodes/n1/tasks/${upid}/log`,
+      params: {},
+      user: 'root@pam',
+      via: 'n3',
     })
     expect(answer).to.deep.equal({data: {n: 1, t: 'unable to open file - No such file or directory'}, total: 1})
   })
@@ -145,7 +149,9 @@ describe('a cluster of three in detail', () => {
       await cluster.make(['n1 qemu', {vmid: 100, scsi0: 'local:8'}])
       await start()
       const upid: string = await cluster.call('POST /nodes/n1/qemu/100/migrate', {
-        ...{target: 'n2', online: 1, 'with-local-disks': 1},
+        target: 'n2',
+        online: 1,
+        'with-local-disks': 1,
       })
       await pass(10)
       await cluster.call(`DELETE /nodes/n1/tasks/${upid}`)
@@ -164,7 +170,10 @@ describe('a cluster of three in detail', () => {
       expect((await cluster.call('GET /nodes/n2/qemu/100/config')).scsi0).to.match(/^shared:/)
       await cluster.outcome('POST /nodes/n2/qemu/100/status/start')
       const onward = await cluster.outcome('POST /nodes/n2/qemu/100/migrate', {
-        ...{target: 'n3', online: 1, 'with-local-disks': 1, targetstorage: 'shared'},
+        target: 'n3',
+        online: 1,
+        'with-local-disks': 1,
+        targetstorage: 'shared',
       })
       expect(onward).to.equal('task: OK')
       const config = await cluster.call('GET /nodes/n3/qemu/100/config')
@@ -207,7 +216,8 @@ describe('a cluster of three in detail', () => {
       expect(['n1', 'n2', 'n3'].map((node) => named(nodes, node).status)).to.deep.equal(['online', 'online', 'offline'])
       expect(named(nodes, 'n2')).to.include.keys('cpu', 'mem', 'uptime')
       expect(named(await cluster.call('GET /cluster/resources', {type: 'vm'}), 'n2')).to.include({
-        ...{name: 'web', status: 'stopped'},
+        name: 'web',
+        status: 'stopped',
       })
     })
 

@@ -168,8 +168,14 @@ describe('moving guests in a cluster of three', () => {
       expect(plain(cluster)).to.include('migrating VM which uses local devices')
       await cluster.make(['n1 qemu', {vmid: 130}])
       cluster.world.store.of('volumes').put('n1/local:iso/x.iso', {
-        ...{volid: 'local:iso/x.iso', storage: 'local', content: 'iso', format: 'iso'},
-        ...{size: 1, used: 1, ctime: 1, node: 'n1'},
+        volid: 'local:iso/x.iso',
+        storage: 'local',
+        content: 'iso',
+        format: 'iso',
+        size: 1,
+        used: 1,
+        ctime: 1,
+        node: 'n1',
       })
       const guest = cluster.world.store.of('guests').get(130)!
       cluster.world.store.of('guests').update(130, {config: {...guest.config, ide2: 'local:iso/x.iso,media=cdrom'}})

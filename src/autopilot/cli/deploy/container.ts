@@ -51,7 +51,13 @@ export class DeployedContainer {
     const {batch, container, ssh, signal, target} = this.place
     const command = ['/usr/bin/env', ...ENVIRONMENT, '/bin/sh', '-c', script, 'sh', ...words]
     return runInContainer(ssh, container, target, {
-      ...{command, tty: false, batch, signal, stdin: input ?? 'none', stdout: 'keep', stderr: 'keep'},
+      command,
+      tty: false,
+      batch,
+      signal,
+      stdin: input ?? 'none',
+      stdout: 'keep',
+      stderr: 'keep',
     }).andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return okAsync(Buffer.from(stdout).toString('utf8').trim())
       if (signal.aborted) return errAsync(failure('interrupted', `interrupted: ${what}`))

@@ -237,7 +237,10 @@ export class Deployment {
     return until<Result<void, Failure>>(
       async () => ((await inside.run('ask the dashboard', ask)).isOk() ? ok(undefined) : undefined),
       {
-        ...{clock: pve.clock, signal, pauseMs: 1000, deadline: pve.clock.now() + ANSWER_MS},
+        clock: pve.clock,
+        signal,
+        pauseMs: 1000,
+        deadline: pve.clock.now() + ANSWER_MS,
         late: (why) =>
           fail(why, `the autopilot in ${guestLabel(this.container)} does not answer`, {
             hint: `See: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,

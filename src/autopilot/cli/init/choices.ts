@@ -50,9 +50,12 @@ export function channelsOf(given: Given, password: string | undefined, environme
       : keepSecret('autopilot-mail', password, environment)
   return [
     {
-      ...{type: 'email', smtp_host: host, ...(port !== undefined && {smtp_port: Number(port)})},
+      type: 'email',
+      smtp_host: host,
+      ...(port !== undefined && {smtp_port: Number(port)}),
       ...(kept !== undefined && {smtp_user: user, smtp_password_file: kept}),
-      ...{from: user.includes('@') ? user : to, to},
+      from: user.includes('@') ? user : to,
+      to,
     },
   ]
 }

@@ -85,7 +85,8 @@ function draw(place: HTMLElement, data: uPlot.AlignedData, timeZone: string): uP
       axes: [
         {
           ...axis,
-          ...{grid: {show: false}, size: 28},
+          grid: {show: false},
+          size: 28,
           values: (_, times, __, ___, step) =>
             times.map((time) => {
               const text = hour.format(time * 1000)

@@ -31,15 +31,13 @@ export class PageClock {
 export type Tone = 'bad' | 'busy' | 'good' | 'idle' | 'warn'
 
 const HEALTH: Readonly<Record<HealthState | 'warning', Tone>> = {
-  ...{
-    up: 'good',
-    down: 'bad',
-    failing: 'warn',
-    unreachable: 'warn',
-    unknown: 'warn',
-    warning: 'warn',
-    maintenance: 'idle',
-  },
+  up: 'good',
+  down: 'bad',
+  failing: 'warn',
+  unreachable: 'warn',
+  unknown: 'warn',
+  warning: 'warn',
+  maintenance: 'idle',
 }
 
 export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =>

@@ -24,7 +24,9 @@ export default class JobDelete extends BaseCommand {
     return carryOutAll(
       this,
       {
-        ...{targets, several, nameOf: String},
+        targets,
+        several,
+        nameOf: String,
         plan: (id) => jobs.planDelete(id),
         review: async (planned) => planned.forEach(({plan}) => this.unwrap(plan)),
       },

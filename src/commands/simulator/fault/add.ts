@@ -99,7 +99,20 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
     const {always, free, name, seconds, times} = flags
     const {command, data, every, lock, method, node, nth, path, status, storage, text, type, vmid, when} = flags
     const options = {
-      ...{command, data, every, lock, method, node, nth, path, status, storage, text, type, vmid, when},
+      command,
+      data,
+      every,
+      lock,
+      method,
+      node,
+      nth,
+      path,
+      status,
+      storage,
+      text,
+      type,
+      vmid,
+      when,
       times: always ? ('always' as const) : times,
       seconds: seconds === undefined ? undefined : seconds / 1000,
       freeBytes: free,

@@ -211,7 +211,11 @@ function managerStatus({maintenance = [], masterNode, timestamp, nodes, services
       Object.entries(services).map(([sid, {maintenanceNode, state, node, uid, target, running}]) => [
         sid,
         {
-          ...{state, node, uid, ...(target !== undefined && {target}), ...(running && {running})},
+          state,
+          node,
+          uid,
+          ...(target !== undefined && {target}),
+          ...(running && {running}),
           ...(maintenanceNode !== undefined && {maintenance_node: maintenanceNode}),
         },
       ]),

@@ -15,7 +15,7 @@ export function guardFile(file: string, uid: number | undefined): Problem[] {
   return [...guardOwner(file, stats, uid), ...guardFolder(path.dirname(fs.realpathSync(file)), uid)]
 }
 
-const MOST_PROJECT_BYTES = 2 ** 16
+const MAX_PROJECT_BYTES = 2 ** 16
 
 /**
  * Problems of a file that a stranger may have written, e.g. in a cloned repository. It could be a link to something without an end,
@@ -24,7 +24,7 @@ const MOST_PROJECT_BYTES = 2 ** 16
 export function guardProjectFile(file: string): Problem[] {
   const stats = fs.statSync(file)
   if (!stats.isFile()) return [{file, message: 'is not a file', remedy: 'remove it'}]
-  return stats.size > MOST_PROJECT_BYTES
+  return stats.size > MAX_PROJECT_BYTES
     ? [{file, message: 'is larger than 64 KiB', remedy: 'shorten it, or use --no-project'}]
     : []
 }

@@ -14,7 +14,7 @@ export function stampOf(stats: fs.BigIntStats, version: string): string {
 type Entries = Record<string, {readonly stamp: string; readonly settings: FileSettings}>
 
 /** Enough for the user file and several project files. */
-const MOST_ENTRIES = 8
+const MAX_ENTRIES = 8
 
 /**
  * Caches the checked configuration, so that a start loads neither YAML nor the schema. Files with secrets are never
@@ -38,7 +38,7 @@ export class SettingsCache {
   put(file: string, stamp: string, settings: FileSettings): void {
     if (holdsSecret(settings)) return
     const {[file]: _old, ...others} = this.#load()
-    const kept = Object.entries(others).slice(0, MOST_ENTRIES - 1)
+    const kept = Object.entries(others).slice(0, MAX_ENTRIES - 1)
     try {
       fs.mkdirSync(path.dirname(this.#file), {mode: 0o700, recursive: true})
       replaceFile(

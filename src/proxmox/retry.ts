@@ -7,7 +7,7 @@ const FIRST_PAUSE_MS = 250
 /** Maximum number of attempts while a server restarts. For some seconds it refuses connections, or its reverse proxy answers with 502. */
 const RESTART_ATTEMPTS = 6
 /** Maximum delay requested by a server that is waited for. Longer ones are reported as a failure. */
-const MOST_RETRY_AFTER_SECONDS = 30
+const MAX_RETRY_AFTER_SECONDS = 30
 
 /**
  * Errors of the proxy to another node, or no reply from it. A retry is worthwhile if the error came quickly (docs/proxmox/api.md,
@@ -47,7 +47,7 @@ export function retryPause(
   if (problem.kind === 'proxy') {
     const {retryAfterSeconds = 0, status} = problem
     const safe = repeatable || (resendable && isTurnedAway(problem))
-    const passing = status !== 413 && tookMs < QUICK_MS && retryAfterSeconds <= MOST_RETRY_AFTER_SECONDS
+    const passing = status !== 413 && tookMs < QUICK_MS && retryAfterSeconds <= MAX_RETRY_AFTER_SECONDS
     return safe && passing && attempt < RESTART_ATTEMPTS ? Math.max(pause, retryAfterSeconds * 1000) : undefined
   }
 

@@ -22,7 +22,7 @@ export interface TerminalOptions {
 }
 
 /** A message must stay below the server's 128 KiB. */
-const MOST_BYTES = 64 * 1024
+const MAX_BYTES = 64 * 1024
 const KEEP_ALIVE_MS = 30_000
 /** Time limit for the verification of the ticket. The server takes three seconds to refuse one. */
 const ANSWER_MS = 20_000
@@ -74,8 +74,8 @@ function terminalOn(channel: Channel, keepAliveMs: number): Terminal {
   void channel.closed.then(() => clearInterval(keepAlive))
   return {
     async write(bytes) {
-      for (let at = 0; at < bytes.length; at += MOST_BYTES) {
-        const part = bytes.subarray(at, at + MOST_BYTES)
+      for (let at = 0; at < bytes.length; at += MAX_BYTES) {
+        const part = bytes.subarray(at, at + MAX_BYTES)
         await channel.send(Buffer.concat([Buffer.from(`0:${part.length}:`), part]))
       }
     },

@@ -33,7 +33,7 @@ export type UploadOutcome = HttpReply | {readonly problem: UploadProblem}
 /** Maximum time without progress. */
 const STALL_MS = 60_000
 /** Maximum size of the response, which is a UPID or an error. */
-const MOST_ANSWER = 1024 * 1024
+const MAX_ANSWER = 1024 * 1024
 
 /**
  * Streams a file to one endpoint over its own connection. The server acts only on a complete form, so an interrupted
@@ -177,7 +177,7 @@ class Upload {
     let length = 0
     message.on('data', (chunk: Buffer) => {
       length += chunk.length
-      if (length <= MOST_ANSWER) chunks.push(chunk)
+      if (length <= MAX_ANSWER) chunks.push(chunk)
     })
     message.on('error', (error: NodeJS.ErrnoException) => this.#broken('reset', error.code))
     message.on('end', () =>

@@ -540,11 +540,11 @@ export function isAboutState(text: string): boolean {
  * Maximum length of a message, in characters. Proxmox VE's are shorter, and some patterns take quadratic time on texts that
  * repeat their beginning.
  */
-const MOST_TEXT = 10_000
+const MAX_TEXT = 10_000
 
 /** Interprets a message of Proxmox VE; undefined if no rule matches. */
 export function meaningOf(whole: string): Meaning | undefined {
-  const text = whole.slice(0, MOST_TEXT)
+  const text = whole.slice(0, MAX_TEXT)
   for (const rule of RULES) {
     const match = rule.pattern.exec(text)
     if (!match) continue

@@ -57,12 +57,12 @@ export function describing(release: string, versions: readonly PveVersion[]): Pv
 }
 
 /** Longer messages are cut: they would take long to read for the expressions below. */
-const MOST_TEXT = 10_000
+const MAX_TEXT = 10_000
 
 /** Simplifies an error message of Proxmox VE to one line. */
 export function reasonOf(problem: string, release: string): string {
   return problem
-    .slice(0, MOST_TEXT)
+    .slice(0, MAX_TEXT)
     .replace(/^invalid format - (?:format error\n)?/, '')
     .replace(/type check \('(\w+)'\) failed - got '.*?'/g, (_, type: string) => `must be ${TYPES[type] ?? type}`)
     .replace(/value '.*?' does not have a value in the enumeration '(.*?)'/gs, 'must be one of $1')

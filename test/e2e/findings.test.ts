@@ -29,7 +29,7 @@ const TANK: FixtureStorage = {
   totalBytes: 2 ** 40,
   options: {pool: 'tank'},
 }
-const MOST_HOURS = 48
+const MAX_HOURS = 48
 /** The pause between two examinations. Nothing else in the autopilot waits about as long for its next round. */
 const RECHECK_SECONDS = 300
 const PAUSE_MS = [0.8 * RECHECK_SECONDS * 1000, RECHECK_SECONDS * 1000] as const
@@ -274,7 +274,7 @@ describe('what doctor finds while the autopilot runs', () => {
       await cause()
       // HA and the schedules of Proxmox VE need some time.
       const heard: string[] = []
-      for (let hour = 0; hour < MOST_HOURS && !heard.includes(title); hour++) heard.push(...(await news()))
+      for (let hour = 0; hour < MAX_HOURS && !heard.includes(title); hour++) heard.push(...(await news()))
       expect(heard, heard.join('\n')).to.include(title)
       expect(await news()).not.to.include(title)
     })

@@ -6,7 +6,7 @@ import {clientOf} from '../helpers/simulator-client.js'
 import {RELEASES} from '../helpers/releases.js'
 
 /** How many requests a connection sends to an endpoint at a time, at most (docs/proxmox/api.md, "Load"). */
-const MOST_REQUESTS = 8
+const MAX_REQUESTS = 8
 
 const HANGING = [1010, 1077, 1123, 1200, 1299]
 const LOCKED = [1005, 1105, 1205]
@@ -107,8 +107,8 @@ describe('three hundred guests', () => {
     await open((guest) => guest)
     const {exitCode} = await cluster.run(['proxmox', 'vm', 'stop', '--all', ...QUICKLY, '--yes', '--json'])
     expect(exitCode).to.equal(0)
-    expect(counter.most.get('pve1')).to.be.within(MOST_REQUESTS / 2, MOST_REQUESTS)
-    for (const [node, most] of counter.most) expect(most, node).to.be.at.most(MOST_REQUESTS)
+    expect(counter.most.get('pve1')).to.be.within(MAX_REQUESTS / 2, MAX_REQUESTS)
+    for (const [node, most] of counter.most) expect(most, node).to.be.at.most(MAX_REQUESTS)
   })
 
   it('has no more guests in hand than --parallel says', async () => {

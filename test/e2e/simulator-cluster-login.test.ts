@@ -8,7 +8,7 @@ const DELAY_SECONDS = 3
 /** Virtual time goes on in such steps, with a pause of real time for what is on its way. */
 const STEP_SECONDS = 0.5
 const PAUSE_MS = 10
-const MOST_STEPS = 100
+const MAX_STEPS = 100
 const ROOT = 'root@pam!t1=11111111-1111-4111-8111-111111111111'
 /** A token without a right of its own. */
 const WEAK_ID = 'admin@pve!sep'
@@ -68,7 +68,7 @@ describe('logins in a cluster', () => {
       isOver = true
     })
     await arrived(replies.length)
-    for (let step = 0; step < MOST_STEPS && !isOver; step++) {
+    for (let step = 0; step < MAX_STEPS && !isOver; step++) {
       await pause()
       await simulator.advance(STEP_SECONDS)
     }

@@ -11,7 +11,7 @@ import {randomFixture, startRandomCluster, type PveVersion} from './random-fixtu
 import type {TestCluster} from './cluster.js'
 
 /** Guests of one node for which every way to place them is tried. */
-const MOST_TO_SEARCH = 6
+const MAX_TO_SEARCH = 6
 
 interface Trial {
   readonly cluster: TestCluster
@@ -229,7 +229,7 @@ function checkPlan(
     if (oracle.promised(to) + bytes > request.ceiling * oracle.total(to)) faults.push(`${to} is to be too full`)
   const running = here.filter(({run}) => run !== undefined)
   const stays = plan.blocked.filter(({vmid}) => oracle.guest(vmid)?.run !== undefined)
-  if (stays.length > 0 && running.length <= MOST_TO_SEARCH && canLeave(oracle, node, running, request))
+  if (stays.length > 0 && running.length <= MAX_TO_SEARCH && canLeave(oracle, node, running, request))
     faults.push(`all could leave, and ${stays.map(({reason, vmid}) => `${vmid}: ${reason}`).join('; ')}`)
 }
 

@@ -41,7 +41,7 @@ export interface Cluster {
 
 export const TEMPLATE = 'shared:vztmpl/alpine-3.19-busybox_20240101_amd64.tar.gz'
 const TURN_SECONDS = 0.1
-const MOST_TURNS = 4000
+const MAX_TURNS = 4000
 
 export function openCluster(release: PveVersion = '8.4'): Cluster {
   const world = openWorld(loadSchema(release), {kind: 'stepped'})
@@ -53,7 +53,7 @@ export function openCluster(release: PveVersion = '8.4'): Cluster {
   let seconds = 0
 
   const passUntil = async (isOver: () => boolean): Promise<void> => {
-    for (let turn = 0; turn < MOST_TURNS && !isOver(); turn++) await world.clock.advance(TURN_SECONDS)
+    for (let turn = 0; turn < MAX_TURNS && !isOver(); turn++) await world.clock.advance(TURN_SECONDS)
     if (!isOver()) throw new Error('it takes too long')
   }
 

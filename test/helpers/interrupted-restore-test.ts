@@ -5,7 +5,7 @@ import {dice} from './random-clusters.js'
 import type {UpdateLab} from './update-lab.js'
 import {PROGRAM, RUNTIME} from './program.js'
 
-const MOST_REQUESTS = 45
+const MAX_REQUESTS = 45
 
 /** Kills a restore test at any request. The next one leaves none of its guests behind, and touches no others. */
 export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Promise<void> {
@@ -24,7 +24,7 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
     env: {...process.env, ...cluster.env, ...guests.env, HOMELAB_CONFIG_DIR: folder.path},
     stdio: 'ignore',
   })
-  let left = 1 + Math.floor(next() * MOST_REQUESTS)
+  let left = 1 + Math.floor(next() * MAX_REQUESTS)
   cluster.meddle = (request) => {
     if (--left === 0) child.kill('SIGKILL')
     return guests.follow(request)

@@ -6,7 +6,7 @@ const ALL: readonly (readonly [string, BadUpdate])[] = [
   ...Object.entries(BAD_UPDATES),
   ['all is well', {postinst: GOOD, exit: 0, version: '2.0'}],
 ]
-const MOST_REQUESTS = 60
+const MAX_REQUESTS = 60
 
 /** An update with any fault, interrupted at some requests, ends as one that was not. */
 export async function interruptedUpdate(lab: UpdateLab, seed: number): Promise<void> {
@@ -17,7 +17,7 @@ export async function interruptedUpdate(lab: UpdateLab, seed: number): Promise<v
   let argv = ['update']
   for (;;) {
     const running = lab.start(...argv)
-    let left = interrupted.length < 3 ? 1 + Math.floor(next() * MOST_REQUESTS) : Number.POSITIVE_INFINITY
+    let left = interrupted.length < 3 ? 1 + Math.floor(next() * MAX_REQUESTS) : Number.POSITIVE_INFINITY
     lab.cluster.meddle = (request) => {
       if (--left === 0) running.signal('SIGINT')
       return lab.guests.follow(request)

@@ -9,8 +9,8 @@ import {PROGRAM, RUNTIME} from './program.js'
 const FILES = Array.from({length: 8}, (_, index) => `file-${index}`)
 const FILE_BYTES = 400_000
 const LOCKED = 6
-const MOST_REQUESTS = 40
-const MOST_MS = 2500
+const MAX_REQUESTS = 40
+const MAX_MS = 2500
 
 interface Ended {
   readonly exitCode: number | null
@@ -73,9 +73,9 @@ class KilledRuns {
     let text = ''
     for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
     const kill = (): boolean => child.kill('SIGKILL')
-    let left = isKilled ? this.random.between(1, MOST_REQUESTS) : Number.POSITIVE_INFINITY
+    let left = isKilled ? this.random.between(1, MAX_REQUESTS) : Number.POSITIVE_INFINITY
     this.cluster.meddle = () => void (--left === 0 && kill())
-    const timer = isKilled ? setTimeout(kill, this.random.between(500, MOST_MS)) : undefined
+    const timer = isKilled ? setTimeout(kill, this.random.between(500, MAX_MS)) : undefined
     const exitCode = await new Promise<number | null>((resolve) => child.on('close', resolve))
     clearTimeout(timer)
     this.cluster.meddle = undefined

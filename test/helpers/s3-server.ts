@@ -4,7 +4,7 @@ import type {IncomingMessage, ServerResponse} from 'node:http'
 import type {AddressInfo, Socket} from 'node:net'
 import type {TestCertificate} from './certificate.js'
 
-const MOST_KEYS = 1000
+const MAX_KEYS = 1000
 
 /** `away`: it accepts no connections; `silent`: it accepts them, but answers nothing. */
 export type Outage = 'away' | 'silent'
@@ -132,7 +132,7 @@ export class S3Server {
       if (end >= 0) folders.add(key.slice(0, end + 1))
       return end < 0
     })
-    const page = keys.slice(0, MOST_KEYS)
+    const page = keys.slice(0, MAX_KEYS)
     const next = keys.length > page.length ? page.at(-1) : undefined
     const contents = page.map((key) => {
       const data = this.objects.get(key)!

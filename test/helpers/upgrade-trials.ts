@@ -16,7 +16,7 @@ const DAY_MS = 24 * 60 * MINUTE_MS
 const IMMORTAL = 0
 /** No process has it, so that the locks of a killed one are taken over. */
 const DEAD = 2 ** 30
-const MOST_LIVES = 100
+const MAX_LIVES = 100
 export const RULES: UpgradeRules = {
   allowQuorumLoss: false,
   withoutBackups: false,
@@ -259,7 +259,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
   let run: string | undefined
   let kills = 0
   let stops = 0
-  for (let life = 0; life < MOST_LIVES; life++) {
+  for (let life = 0; life < MAX_LIVES; life++) {
     const mortal = new Mortal(life < deaths ? 1 + upTo(size * 15) : IMMORTAL, chance() < 0.5)
     const autopilot = new StubAutopilot({
       state: new AutopilotState(database, () => clock.now(), DEAD),

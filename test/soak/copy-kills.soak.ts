@@ -12,7 +12,7 @@ const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 
 const CUTS = Math.ceil(ROUNDS / 5)
 const AT_ONCE = 5
 const KILLS = Math.ceil((ROUNDS - CUTS) / ROUTES.length)
-const MOST_SENT = 0.5
+const MAX_SENT = 0.5
 
 async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number}, offset: number) {
   const certificate = await selfSigned('localhost')
@@ -34,7 +34,7 @@ async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number},
 function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]): void {
   expect(results.flatMap(({broken}) => broken)).to.deep.equal([])
   const sent = results.flatMap((one) => one.sent)
-  expect(sent.reduce((sum, one) => sum + one, 0) / sent.length).to.be.lessThan(MOST_SENT)
+  expect(sent.reduce((sum, one) => sum + one, 0) / sent.length).to.be.lessThan(MAX_SENT)
 }
 
 describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${seed})`, () => {

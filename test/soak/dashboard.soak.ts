@@ -21,14 +21,14 @@ import {MemoryCredentials} from '../helpers/autopilot/memory-credentials.js'
 
 const SERVICES = 200
 const ROUNDS = 40
-const MOST_MS = 150
+const MAX_MS = 150
 const TOKEN = 'k'.repeat(43)
 
 describe('the dashboard with 200 services and 90 days', () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dashboard-'))
   after(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
-  it(`answers within ${MOST_MS} ms, 19 times of 20`, async () => {
+  it(`answers within ${MAX_MS} ms, 19 times of 20`, async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
     const database = Database.open(folder, await loadSqlite())._unsafeUnwrap()
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
@@ -79,7 +79,7 @@ describe('the dashboard with 200 services and 90 days', () => {
       times.sort((a, b) => a - b)
       const most = times[Math.ceil(ROUNDS * 0.95) - 1]!
       process.stdout.write(`      /${page}: ${times[ROUNDS / 2]!.toFixed(0)} ms, 95%: ${most.toFixed(0)} ms\n`)
-      if (most > MOST_MS) slow.push(page)
+      if (most > MAX_MS) slow.push(page)
     }
 
     await close()

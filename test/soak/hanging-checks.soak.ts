@@ -9,7 +9,7 @@ import {ConfigFolder} from '../helpers/config-folder.js'
 
 const SERVICES = 480
 const SECONDS = Number(process.env['SOAK_SECONDS'] ?? 300)
-const MOST_MIB = 200
+const MAX_MIB = 200
 const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 
 /** Ways in which a server can hang after it has accepted a connection. */
@@ -96,6 +96,6 @@ describe(`${SERVICES} checks a second beside 20 that hang`, () => {
     process.stdout.write(`    ${JSON.stringify({...found, seconds: (Date.now() - started) / 1000})}\n`)
     expect(found.services).to.equal(SERVICES)
     expect(found.longestMs).to.be.below(5000)
-    expect(found.memoryMib).to.be.below(MOST_MIB)
+    expect(found.memoryMib).to.be.below(MAX_MIB)
   }).timeout((SECONDS + 60) * 1000)
 })

@@ -5,7 +5,7 @@ import {described} from '../../domain/described.js'
 import {words, wordsOf} from '../settings/fields.js'
 import {channelKind} from './kind.js'
 
-const MOST_MS = 60_000
+const MAX_MS = 60_000
 
 export const command = channelKind({
   type: 'command',
@@ -24,5 +24,5 @@ export const command = channelKind({
 
 /** Runs a program that sends a message. One that does not end must not hold up later messages. */
 export async function sendWith(program: Program, input: string, programs: Programs): Promise<Result<void, Failure>> {
-  return (await programs.within(MOST_MS, (limited) => limited.run(program, {input}))).map(() => undefined)
+  return (await programs.within(MAX_MS, (limited) => limited.run(program, {input}))).map(() => undefined)
 }

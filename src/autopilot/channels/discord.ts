@@ -2,7 +2,7 @@ import {channelKind, requiredSecret} from './kind.js'
 import {codeBlock} from './literal.js'
 import {post} from './post.js'
 
-const MOST_CHARACTERS = 2000
+const MAX_CHARACTERS = 2000
 
 export const discord = channelKind({
   type: 'discord',
@@ -11,7 +11,7 @@ export const discord = channelKind({
   send: ({url}, message) =>
     post(
       url,
-      {content: codeBlock(message, MOST_CHARACTERS), allowed_mentions: {parse: []}},
+      {content: codeBlock(message, MAX_CHARACTERS), allowed_mentions: {parse: []}},
       {'Idempotency-Key': message.id},
     ),
 })

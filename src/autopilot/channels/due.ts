@@ -33,7 +33,7 @@ export interface TellingRules {
 }
 
 /** If a problem begins so often within the cooldown, one message says so instead of each. */
-const MOST_BEGINNINGS = 3
+const MAX_BEGINNINGS = 3
 /** Part of the cooldown after which a subject without changes is stable again. */
 const CALM = 1 / 4
 /** Number of cooldowns until the first reminder. The time between them doubles, up to a day. */
@@ -90,7 +90,7 @@ export function dueMessage(
   const texts = problems.map(({text}) => text)
 
   const recent = beginnings.filter(({at}) => now - at < cooldownMs)
-  if (now - changed.at < cooldownMs * CALM && (recent.length >= MOST_BEGINNINGS || heard === 'unstable')) {
+  if (now - changed.at < cooldownMs * CALM && (recent.length >= MAX_BEGINNINGS || heard === 'unstable')) {
     const often = `${recent.length} times in ${formatDuration((now - (recent[0]?.at ?? now)) / 1000)}`
     return heard === 'unstable' ? undefined : say('unstable', [`${title} ${often}`, ...texts], [])
   }

@@ -4,7 +4,7 @@ import {post, reach} from './post.js'
 import {trustSettings} from './trust.js'
 
 /** Maximum length of a message. The server refuses longer ones. */
-const MOST_BYTES = 4000
+const MAX_BYTES = 4000
 
 export const ntfy = channelKind({
   type: 'ntfy',
@@ -16,7 +16,7 @@ export const ntfy = channelKind({
   },
   async send({token, url, ...trust}, {id, problem, text, title, url: click}) {
     const [, server = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(url) ?? []
-    const message = Buffer.from(text).subarray(0, MOST_BYTES).toString()
+    const message = Buffer.from(text).subarray(0, MAX_BYTES).toString()
     return post(
       server,
       {topic, title, message, priority: problem ? 4 : 3, ...(click !== undefined && {click})},

@@ -43,12 +43,12 @@ const RETRY_MS = 30_000
 const LEASE_MS = 120_000
 const KEPT_MS = 72 * 3_600_000
 /** Maximum number of causes that are reported in separate messages. If there are more, they are combined. */
-const MOST_SINGLE = 3
+const MAX_SINGLE = 3
 const UNACCEPTED = 'This channel did not accept the text. To read it: homelab autopilot notify --history'
 /** A server that asks to try again later gets this time before it counts as failed. */
 const BUSY_MS = 15 * 60_000
 /** While messages are sent, new ones may become due. */
-const MOST_ROUNDS = 5
+const MAX_ROUNDS = 5
 /** Multiples of this number spread evenly between 0 and 1. */
 const GOLDEN = 0.618_033_988_749_895
 
@@ -130,7 +130,7 @@ export class Outbox {
   /** Sends all notifications that are due, and returns the channels that failed. */
   async deliver(): Promise<UnsentMessage[]> {
     const failed = new Map<string, string>()
-    for (let round = 0; round < MOST_ROUNDS; round++) {
+    for (let round = 0; round < MAX_ROUNDS; round++) {
       const due = this.due()
       const channels = this.autopilot.settings.channels.filter(({name}) => due.some(({channel}) => channel === name))
       if (channels.length === 0) break
@@ -308,7 +308,7 @@ export class Outbox {
   private messages(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
     const messages = new Map<string, StoredNotification[]>()
     const causes = byCause(due.filter(({message}) => message === undefined))
-    const digest = causes.length > MOST_SINGLE ? this.newId() : undefined
+    const digest = causes.length > MAX_SINGLE ? this.newId() : undefined
     const ids = new Map(causes.flatMap((group) => group.map((one) => [one, digest ?? group[0]?.id] as const)))
     for (const one of due) {
       const id = one.message ?? ids.get(one) ?? one.id

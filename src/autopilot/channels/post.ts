@@ -8,7 +8,7 @@ import {connected, Distrust, type Trust} from './trust.js'
 /** Time limit for sending a message. */
 export const SEND_TIMEOUT_MS = 20_000
 
-const MOST_REASON = 200
+const MAX_REASON = 200
 const LEAST_KEY = 12
 /** Status codes for texts that are too long, or have characters that a server does not accept. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
@@ -79,7 +79,7 @@ export async function ask(
   }
 }
 
-const MOST_ANSWER = 2 ** 14
+const MAX_ANSWER = 2 ** 14
 
 /** Returns why a server has not done what it was asked for, although its status says so: `{"ok": false, "error": "no such chat"}`. */
 async function problemIn(answer: IncomingMessage, keys: readonly string[]): Promise<string | undefined> {
@@ -87,12 +87,12 @@ async function problemIn(answer: IncomingMessage, keys: readonly string[]): Prom
   try {
     for await (const part of answer.setEncoding('utf8')) {
       text += part
-      if (text.length > MOST_ANSWER) return undefined
+      if (text.length > MAX_ANSWER) return undefined
     }
 
     const {description, error, message, msg, ok: isDone, success = isDone} = JSON.parse(text) as Record<string, unknown>
     const reason = [description, error, message, msg].find((one) => typeof one === 'string')
-    const said = redact(String(reason ?? 'not sent'), keys).slice(0, MOST_REASON)
+    const said = redact(String(reason ?? 'not sent'), keys).slice(0, MAX_REASON)
     return success === false ? `the server answers: ${said}` : undefined
   } catch {
     // Most servers answer with other text.

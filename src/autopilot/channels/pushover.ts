@@ -3,8 +3,8 @@ import {cut} from './literal.js'
 import {post} from './post.js'
 
 const SERVER = 'https://api.pushover.net/1/messages.json'
-const MOST_TITLE = 250
-const MOST_TEXT = 1024
+const MAX_TITLE = 250
+const MAX_TEXT = 1024
 
 export const pushover = channelKind({
   type: 'pushover',
@@ -18,8 +18,8 @@ export const pushover = channelKind({
     post(SERVER, {
       token,
       user,
-      title: cut(title, MOST_TITLE),
-      message: cut(text, MOST_TEXT),
+      title: cut(title, MAX_TITLE),
+      message: cut(text, MAX_TEXT),
       priority: problem ? 1 : 0,
       ...(url !== undefined && {url}),
     }),

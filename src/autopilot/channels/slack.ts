@@ -3,7 +3,7 @@ import {channelKind, requiredSecret} from './kind.js'
 import {codeBlock} from './literal.js'
 import {post} from './post.js'
 
-const MOST_CHARACTERS = 8000
+const MAX_CHARACTERS = 8000
 const ESCAPES = dictionary<string>({'&': '&amp;', '<': '&lt;', '>': '&gt;'})
 
 export const slack = channelKind({
@@ -13,7 +13,7 @@ export const slack = channelKind({
   send: ({url}, message) =>
     post(
       url,
-      {text: codeBlock(message, MOST_CHARACTERS, (text) => text.replaceAll(/[&<>]/g, (sign) => ESCAPES[sign]!))},
+      {text: codeBlock(message, MAX_CHARACTERS, (text) => text.replaceAll(/[&<>]/g, (sign) => ESCAPES[sign]!))},
       {'Idempotency-Key': message.id},
     ),
 })

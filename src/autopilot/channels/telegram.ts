@@ -5,7 +5,7 @@ import {channelKind, requiredSecret} from './kind.js'
 import {cut} from './literal.js'
 import {post} from './post.js'
 
-const MOST_CHARACTERS = 4096
+const MAX_CHARACTERS = 4096
 
 export const telegram = channelKind({
   type: 'telegram',
@@ -15,7 +15,7 @@ export const telegram = channelKind({
     chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
   },
   send({chat_id: chat, url}, {id, text, title, url: link}) {
-    const literal = cut(`${title}\n${text}`, MOST_CHARACTERS - (link?.length ?? 0) - 1)
+    const literal = cut(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
     // Names and outputs of others may contain mentions and links, which Telegram leaves alone only in a code block.
     const entities = [{type: 'pre', offset: 0, length: literal.length}]
     return post(

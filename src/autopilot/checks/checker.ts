@@ -5,11 +5,11 @@ import type {Problem} from './kind.js'
 import {kindOf, probe} from './probe.js'
 import {Reports} from './reports.js'
 
-const MOST_PROGRAMS = 16
+const MAX_PROGRAMS = 16
 
 /** Runs health checks, with a limited number of programs at the same time. */
 export class Checker {
-  private readonly limit = new NodeLimit(MOST_PROGRAMS)
+  private readonly limit = new NodeLimit(MAX_PROGRAMS)
 
   constructor(private readonly autopilot: Autopilot) {}
 

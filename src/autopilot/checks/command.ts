@@ -15,7 +15,7 @@ const settings = {
   host: sshHost,
 }
 
-const MOST_BYTES = 2 ** 20
+const MAX_BYTES = 2 ** 20
 /** Exit codes with which `systemctl is-active` prints a state. */
 const SAYS_STATE = [0, 3, 4]
 /** What ssh, docker and systemctl say if this user may not ask them, or there is no systemd. The service may work all the same. */
@@ -42,7 +42,7 @@ export const command: CheckKind = {
 
   async find({command: [file = '', ...args], host, outputs}: CommandCheck, {programs}) {
     const accepted = outputs === undefined ? [0] : SAYS_STATE
-    const done = await programs.run({command: file, args, host}, {accepted, mostBytes: MOST_BYTES})
+    const done = await programs.run({command: file, args, host}, {accepted, mostBytes: MAX_BYTES})
     return done.match(
       (text) => {
         const output = text.trim()

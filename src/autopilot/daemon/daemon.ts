@@ -26,7 +26,7 @@ const LEAST_PAUSE_MS = 500
 /** Maximum age of cached cluster values as a fraction of the interval, so that they are read again in each interval. */
 const ALMOST = 0.9
 /** The clock is read at least this often, because it may be changed, or the computer suspended. */
-const MOST_SLEEP_MS = 30_000
+const MAX_SLEEP_MS = 30_000
 /** Interval at which missed work, and that of killed processes, is tried again. */
 const AGAIN_MS = 5 * 60_000
 /** Interval at which the daemon looks for changed settings. */
@@ -180,7 +180,7 @@ export class Daemon {
       // Jobs that are held back stay due, so their time says nothing about the next attempt.
       const isHeldBack = this.autopilot.state.isTemporary || this.runs.checkNotPaused().isErr()
       const untilNextMs = isHeldBack ? RECONNECT_MS : Math.max(1, this.runs.next - now)
-      await timing.sleep(Math.min(MOST_SLEEP_MS, untilNextMs), current)
+      await timing.sleep(Math.min(MAX_SLEEP_MS, untilNextMs), current)
     }
   }
 

@@ -34,7 +34,7 @@ import {isPage, refuse, statusOf} from './refuse.js'
 import {receive} from './request.js'
 
 const HEARTBEAT_MS = 15_000
-const MOST_SENT = 200
+const MAX_SENT = 200
 const ICON =
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><rect width="16" height="16" rx="4" fill="#1f6f5c"/><path d="M4 12V7l4-3.5L12 7v5z" fill="#fff"/></svg>'
 const STRIP_MS = RANGES['48h'].ms
@@ -145,7 +145,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
       c,
       <MessagesPage
         channels={autopilot.settings.channels.map(({name}) => name)}
-        sent={messages.sent(MOST_SENT)}
+        sent={messages.sent(MAX_SENT)}
         waiting={messages.waiting(0)}
         clock={clock()}
       />,

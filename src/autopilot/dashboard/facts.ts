@@ -88,7 +88,7 @@ export interface Coming {
   readonly at: number
 }
 
-const MOST_RUNS = 50
+const MAX_RUNS = 50
 const SERVICE_RUNS = 5
 /** Three hours at the usual interval. */
 const LAST_CHECKS = 180
@@ -205,7 +205,7 @@ export class Facts {
       .sort((a, b) => a.at - b.at)
   }
 
-  runs(limit = MOST_RUNS): (RunRow & {readonly active: boolean})[] {
+  runs(limit = MAX_RUNS): (RunRow & {readonly active: boolean})[] {
     const active = this.autopilot.state.activeRuns()
     return runHistory(this.autopilot.state, limit).map((row) => ({...row, active: active.has(row.run)}))
   }

@@ -76,14 +76,14 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
 const storageKey = ({node, shared, storage}: NodeStorage): string => (shared ? storage : `${node}/${storage}`)
 
 /** Share of used memory that is a problem. Without free memory, the kernel of the node kills guests. */
-const MOST_MEMORY = 0.97
-const MOST_DISK = 0.9
+const MAX_MEMORY = 0.97
+const MAX_DISK = 0.9
 
 function shortage(node: ClusterNode): string | undefined {
   const {diskBytes = 0, diskUsedBytes = 0, memoryBytes = 0, memoryUsedBytes = 0} = node
   const parts = [
-    {name: 'memory', share: memoryUsedBytes / memoryBytes, most: MOST_MEMORY},
-    {name: 'root disk', share: diskUsedBytes / diskBytes, most: MOST_DISK},
+    {name: 'memory', share: memoryUsedBytes / memoryBytes, most: MAX_MEMORY},
+    {name: 'root disk', share: diskUsedBytes / diskBytes, most: MAX_DISK},
   ]
   const short = parts.filter(({most, share}) => share >= most)
   return short.length === 0

@@ -49,9 +49,9 @@ export interface UpgradedNode {
 
 const POLL_MS = 10_000
 /** Time limit for a restart. Old servers test their memory for several minutes. */
-const MOST_WAIT_MS = 20 * 60_000
+const MAX_WAIT_MS = 20 * 60_000
 /** Time limit for running tasks such as backups, before anything is changed. */
-const MOST_TASKS_MS = 4 * 3_600_000
+const MAX_TASKS_MS = 4 * 3_600_000
 const PREFIX = monitored('node').name
 const CAREFUL: UpgradeRules = {
   allowQuorumLoss: false,
@@ -252,7 +252,7 @@ function lateFailure(
   waitedMs: number,
   phase: UpgradePhase,
 ): Failure | undefined {
-  if (waitedMs < (phase === 'check' && problem === undefined ? MOST_TASKS_MS : MOST_WAIT_MS)) return undefined
+  if (waitedMs < (phase === 'check' && problem === undefined ? MAX_TASKS_MS : MAX_WAIT_MS)) return undefined
   const message = `waited ${formatDuration(waitedMs / 1000)} for ${waitFor}`
   return failure('refused', problem === undefined ? message : `${message}: ${problem.message}`, {
     ...(problem?.hint !== undefined && {hint: problem.hint}),

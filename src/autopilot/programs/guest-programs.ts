@@ -25,7 +25,7 @@ export interface GuestAccess {
 /** Time limit for a program. It is long because an update may take an hour; each step of an update has a shorter limit. */
 const TIMEOUT_MS = 3_600_000
 /** A container may print without end. For VMs, the guest agent has a limit. */
-const MOST_BYTES = 2 ** 22
+const MAX_BYTES = 2 ** 22
 
 export async function guestAccess({installation, programs}: Autopilot): Promise<GuestAccess> {
   return {programs, ssh: await installation.ssh(), waitOptions: () => installation.waitOptions(TIMEOUT_MS)}
@@ -78,7 +78,7 @@ export class GuestPrograms extends Service {
     const target = await new NodeSshService(this.pve, ssh).target(node)
     if (target.isErr()) return err(target.error)
     const program = asRoot(target.value, nodeCommand('runInContainer', vmid, ...words))
-    const result = await programs.run(program, {mostBytes: MOST_BYTES})
+    const result = await programs.run(program, {mostBytes: MAX_BYTES})
     if (result.isOk() || result.error.kind !== 'unreachable') return result
     // For a stopped container, pct exits with the code that ssh uses for a failed connection.
     const status = await this.guests.status(guest).unwrapOr(undefined)

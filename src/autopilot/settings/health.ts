@@ -106,7 +106,7 @@ export function judge(
   return {health, changes: observed.flatMap(({event}, at) => changeOf(event, health[at], before, after))}
 }
 
-const MOST_NAMED = 10
+const MAX_NAMED = 10
 /** Checks that begin within this time are about the same outage. */
 const TOGETHER_MS = 60_000
 
@@ -132,8 +132,8 @@ function changeOf(
   const affected = [...all.values()]
     .filter(({cause, checkedAt}) => cause?.name === one.name && checkedAt >= one.since - TOGETHER_MS)
     .map(({name}) => name)
-  const more = affected.length > MOST_NAMED ? ` and ${affected.length - MOST_NAMED} more` : ''
-  const names = affected.length === 0 ? '' : `\nAffected: ${affected.slice(0, MOST_NAMED).join(', ')}${more}`
+  const more = affected.length > MAX_NAMED ? ` and ${affected.length - MAX_NAMED} more` : ''
+  const names = affected.length === 0 ? '' : `\nAffected: ${affected.slice(0, MAX_NAMED).join(', ')}${more}`
   return [{event, name: one.name, since: one.since, text: `${one.problem}${names}`}]
 }
 

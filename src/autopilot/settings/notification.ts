@@ -127,7 +127,7 @@ function titleOf(group: readonly Notification[]): string {
   return [names, state].filter(Boolean).join(': ')
 }
 
-const MOST_NAMED = 20
+const MAX_NAMED = 20
 
 /** Returns the text of a notification; of several, the lines that all of them have, and the names. */
 function textOf(group: readonly Notification[]): string {
@@ -135,6 +135,6 @@ function textOf(group: readonly Notification[]): string {
   if (first === undefined || others.length === 0) return first?.text ?? ''
   const common = trimmedLines(first.text).filter((line) => others.every(({text}) => text.includes(line)))
   const names = group.map(({service}) => service)
-  const more = names.length > MOST_NAMED ? ` and ${names.length - MOST_NAMED} more` : ''
-  return [...common, `This concerns ${names.slice(0, MOST_NAMED).join(', ')}${more}.`].join('\n')
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
+  return [...common, `This concerns ${names.slice(0, MAX_NAMED).join(', ')}${more}.`].join('\n')
 }

@@ -53,7 +53,7 @@ export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
   return last === undefined || kindOfEvent(last.event).isEnd === true
 }
 
-const MOST_TURNS = 50
+const MAX_TURNS = 50
 const KEPT_MS = 90 * 86_400_000
 
 /** The recorded problems, and the notifications about them. */
@@ -90,7 +90,7 @@ export class Messages {
 
   /** Records a subject. It is unsettled until every channel has said the last word about it. */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
-    const kept = JSON.stringify(turns.slice(-MOST_TURNS))
+    const kept = JSON.stringify(turns.slice(-MAX_TURNS))
     this.database.put('subjects', {key, file, name, turns: kept, is_settled: Number(isSettled)})
   }
 

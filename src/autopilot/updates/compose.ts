@@ -22,7 +22,7 @@ for id in $ids; do
   done
 done`
 /** A container may join one that joins another one, and so on. */
-const MOST_LINKS = 5
+const MAX_LINKS = 5
 
 /** Updates the containers of a Compose project to the newest images in their registries. */
 export class ComposeUpdates extends ImageUpdates {
@@ -77,7 +77,7 @@ class ComposeStack implements Stack {
     const wanted = services.filter((service) => isActive(service, containers.value) || isOutdated(service))
     const upWanted = () => up('--', ...wanted.map((service) => service.name))
     let started = await upWanted()
-    for (let link = 0; link < MOST_LINKS; link++) {
+    for (let link = 0; link < MAX_LINKS; link++) {
       const printed = await runDocker(ORPHANS, [name], host, this.programs)
       if (printed.isErr()) return err(printed.error)
       const orphans = new Set(trimmedLines(printed.value))

@@ -36,12 +36,12 @@ export function unreadFailure(found: readonly AvailableUpdate[]): Failure | unde
   )
 }
 
-const MOST_NAMED = 10
+const MAX_NAMED = 10
 
 /** Returns a summary such as `3 updates: libc6, openssl, …`. */
 export function updatesText(updates: readonly AvailableUpdate[]): string {
   const names = updates
-    .slice(0, MOST_NAMED)
+    .slice(0, MAX_NAMED)
     .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
-  return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MOST_NAMED ? ', …' : ''}`
+  return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
 }

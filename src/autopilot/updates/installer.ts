@@ -58,9 +58,9 @@ echo gone`
 
 const POLL_MS = 2000
 /** Maximum length of a line of a script in messages. */
-const MOST_LINE = 500
+const MAX_LINE = 500
 const SILENCE_MS = 300_000
-const MOST_MS = 3_600_000
+const MAX_MS = 3_600_000
 
 /** `dist-upgrade` is used only for nodes. */
 type Installed = Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}
@@ -176,7 +176,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     if (strategy === 'script') {
       const last = trimmedLines(log)
         .slice(-3)
-        .map((line) => line.slice(0, MOST_LINE))
+        .map((line) => line.slice(0, MAX_LINE))
         .join('; ')
       return code === '0'
         ? ok({warnings: []})
@@ -209,7 +209,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
         const text = looked.value.trim()
         if (text === 'gone') return fail('task-failed', `${this.name} was stopped before it had ended`)
         if (text !== 'running') return ok(text)
-        if (now - begun > MOST_MS) return fail('timeout', `${this.name} has not ended within an hour`)
+        if (now - begun > MAX_MS) return fail('timeout', `${this.name} has not ended within an hour`)
       }
 
       await clock.sleep(POLL_MS, signal)

@@ -169,7 +169,7 @@ function plain(reason: string): string {
 }
 
 /** As for apt. */
-const MOST_EXPLAINED = 20
+const MAX_EXPLAINED = 20
 
 /** A row of `dnf check-update`. */
 const DNF_LISTED = /^(?<name>\S+)\.\w+\s+(?<available>\S+)\s+\S+ *$/gm
@@ -179,7 +179,7 @@ function readDnf(sections: Sections): AvailableUpdate[] {
   const problems = said.split(/^ *Problem(?: \d+)?: /m).slice(1)
   let explained = 0
   const whyNot = (name: string): string | undefined => {
-    if (++explained > MOST_EXPLAINED) return undefined
+    if (++explained > MAX_EXPLAINED) return undefined
     const about = problems.find((text) => text.includes(` candidate for package ${name}-`))
     return about && /^ +- (.*)$/m.exec(about)?.[1]
   }

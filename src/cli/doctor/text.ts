@@ -4,7 +4,7 @@ import {textWidth, truncate} from '../output/text-width.js'
 
 const COLORS = {error: 'red', warning: 'yellow', info: 'blue'} as const satisfies Record<Severity, string>
 const INDENT = ' '.repeat(9)
-const MOST_NAMES = 3
+const MAX_NAMES = 3
 
 interface FindingsView {
   /** Maximum number of findings to print for each check. */
@@ -64,7 +64,7 @@ function merged(findings: readonly Finding[]): Finding[] {
 /** `db, git, ci and 4 more` */
 function shortened(subject: string): string {
   const names = subject.split(', ')
-  return names.length <= MOST_NAMES + 1
+  return names.length <= MAX_NAMES + 1
     ? subject
-    : `${names.slice(0, MOST_NAMES).join(', ')} and ${names.length - MOST_NAMES} more`
+    : `${names.slice(0, MAX_NAMES).join(', ')} and ${names.length - MAX_NAMES} more`
 }

@@ -5,8 +5,8 @@ import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {isLate, withTimeLimit} from '../../domain/time/time-limit.js'
 import type {Outside} from '../../repositories/pve.js'
 
-const MOST_BYTES = 4 * 2 ** 20
-const MOST_REDIRECTS = 5
+const MAX_BYTES = 4 * 2 ** 20
+const MAX_REDIRECTS = 5
 const TIMEOUT_MS = 30_000
 
 interface FetcherOptions {
@@ -19,7 +19,7 @@ interface FetcherOptions {
 export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): Outside['fetchText'] {
   const read = async (url: string, signal: AbortSignal): Promise<Result<string, Failure>> => {
     let at = url
-    for (let hop = 0; hop <= MOST_REDIRECTS; hop++) {
+    for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
       const answer = await ask(at, signal, ca)
       if (answer.isErr()) return err(signal.aborted && !isLate(signal) ? interrupted(url) : answer.error)
       if (typeof answer.value === 'string') return ok(answer.value)
@@ -29,7 +29,7 @@ export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): 
       at = next.href
     }
 
-    return err(cannot('protocol-error', url, `more than ${MOST_REDIRECTS} redirects`))
+    return err(cannot('protocol-error', url, `more than ${MAX_REDIRECTS} redirects`))
   }
   return async (url, signal) => withTimeLimit(timeoutMs, (ended) => read(url, ended), signal)
 }
@@ -79,9 +79,9 @@ async function read(url: string, reply: IncomingMessage): Promise<Answer> {
   try {
     for await (const chunk of reply as AsyncIterable<Buffer>) {
       size += chunk.length
-      if (size > MOST_BYTES) {
+      if (size > MAX_BYTES) {
         reply.destroy()
-        return err(cannot('protocol-error', url, `larger than ${MOST_BYTES / 2 ** 20} MiB`))
+        return err(cannot('protocol-error', url, `larger than ${MAX_BYTES / 2 ** 20} MiB`))
       }
 
       chunks.push(chunk)

@@ -9,7 +9,7 @@ import {listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {programEnvironment} from '../../autopilot/programs/environment.js'
 
-const MOST_SENT = 100
+const MAX_SENT = 100
 
 export default class AutopilotNotify extends AutopilotCommand {
   static override summary = 'Send queued notifications or test a notification channel.'
@@ -66,7 +66,7 @@ export default class AutopilotNotify extends AutopilotCommand {
   }
 
   private showHistory({state}: Autopilot): object {
-    const rows = state.messages.sent(MOST_SENT).map(({channel, event, id, sentAt = 0, service, text}) => ({
+    const rows = state.messages.sent(MAX_SENT).map(({channel, event, id, sentAt = 0, service, text}) => ({
       channel,
       service,
       event,

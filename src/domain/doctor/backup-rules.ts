@@ -11,7 +11,7 @@ import {proxmox, type Diagnosis} from './finding.js'
 import type {ListedVolume, StorageOnNode} from './storage-rules.js'
 
 /** A guest that is backed up weekly is fine. */
-const MOST_DAYS = 8
+const MAX_DAYS = 8
 const DAY_MS = 24 * 60 * 60 * 1000
 
 export interface BackupFacts {
@@ -64,18 +64,18 @@ export function backupFindings({guests: all, jobs, nodes, nowMs, storages, ...fa
   }
 
   const none = lacking((age) => age === undefined)
-  const old = lacking((age) => age !== undefined && age > MOST_DAYS * DAY_MS)
+  const old = lacking((age) => age !== undefined && age > MAX_DAYS * DAY_MS)
   const oldest = Math.max(...old.map((guest) => ages.get(guest) ?? 0))
   const isInJob = (guest: Guest) =>
     jobs.some((job) => job.enabled && guestsOfJob(job, [guest]).length > 0) ||
-    (ageMs(guest, places, nowMs, ({notes}) => isByAutopilot(notes)) ?? Infinity) <= MOST_DAYS * DAY_MS
+    (ageMs(guest, places, nowMs, ({notes}) => isByAutopilot(notes)) ?? Infinity) <= MAX_DAYS * DAY_MS
   const searched = [...new Set(places.map(({storage}) => storage))].sort(naturalOrder)
   return [
     ...problem(none, {message: 'no backup', evidence: `searched ${searched.join(', ')}`}, ['backup', 'run']),
     ...problem(
       old,
       {
-        message: `no backup in the last ${MOST_DAYS} days`,
+        message: `no backup in the last ${MAX_DAYS} days`,
         evidence: `the oldest is from ${formatDuration(oldest / 1000)} ago`,
       },
       ['backup', 'run'],

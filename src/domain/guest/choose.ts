@@ -66,7 +66,7 @@ function refuse(term: string, why: string, hint = GRAMMAR): Result<never, Failur
 }
 
 /** Names come from other users, so their length is limited for regular expressions. No valid name, tag or node is longer. */
-const MOST_MATCHED = 256
+const MAX_MATCHED = 256
 
 /**
  * True if a regular expression repeats a group that contains repetitions or alternatives, like `(a+)*` or `(a|b)+`. Such
@@ -104,7 +104,7 @@ function parseTerm(term: string): Result<Selector, Failure> {
       (pattern) =>
         repeatsRepetition(desired)
           ? refuse(term, 'a repeated group may not hold a repetition or a choice: it could take for ever')
-          : ok((guest: Guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MOST_MATCHED)))),
+          : ok((guest: Guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MAX_MATCHED)))),
       () => refuse(term, `"${desired}" is not a regular expression`),
     )
   }

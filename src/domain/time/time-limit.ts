@@ -1,5 +1,5 @@
 /** Maximum delay of a timer in Node. */
-const MOST_MS = 2 ** 31 - 1
+const MAX_MS = 2 ** 31 - 1
 
 /** The number of parts in which `afterWaiting` counts. */
 const PARTS = 8
@@ -12,7 +12,7 @@ const PARTS = 8
 export function afterWaiting(timeoutMs: number, late: () => void): () => void {
   let left = PARTS
   const count = (): void => (--left > 0 ? void timer.refresh() : late())
-  const timer = setTimeout(count, Math.min(timeoutMs / PARTS, MOST_MS))
+  const timer = setTimeout(count, Math.min(timeoutMs / PARTS, MAX_MS))
   return () => clearTimeout(timer)
 }
 
@@ -28,7 +28,7 @@ export async function withTimeLimit<T>(
   const end = new AbortController()
   const follow = (): void => end.abort(other?.reason)
   const late = (): void => end.abort(new DOMException('timed out', 'TimeoutError'))
-  const timer = setTimeout(late, Math.min(timeoutMs, MOST_MS)).unref()
+  const timer = setTimeout(late, Math.min(timeoutMs, MAX_MS)).unref()
   if (other?.aborted === true) follow()
   other?.addEventListener('abort', follow)
   try {

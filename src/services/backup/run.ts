@@ -18,7 +18,7 @@ import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 
 /** How often to follow a guest to another node. */
-const MOST_MOVES = 4
+const MAX_MOVES = 4
 /** A locked guest cannot be backed up, but this lock goes with the running backup. */
 const BACKUP_LOCK = 'backup'
 
@@ -97,7 +97,7 @@ export class BackupRunService extends Service {
       if (tried.value !== 'moved') return ok(tried.value)
       const now = await whereNow(this.cluster, guest)
       if (now.isErr()) return err(now.error)
-      if (moves >= MOST_MOVES || now.value.node === guest.node) return err(nothingDone(now.value))
+      if (moves >= MAX_MOVES || now.value.node === guest.node) return err(nothingDone(now.value))
       guest = now.value
       const gone = checkDeadline(options, this.clock, `the backup of ${guestLabel(guest)}`)
       if (gone !== undefined) return err(gone)

@@ -23,7 +23,7 @@ import type {Handover} from './request.js'
  * Maximum number of attempts if other clients take the VMID. The number of VMIDs to choose from doubles each time, so even with
  * 25 clients about five attempts are enough.
  */
-const MOST_RACES = 40
+const MAX_RACES = 40
 /** How often to retry while another clone locks the container, in ms. */
 const BUSY_POLL_MS = 1000
 
@@ -150,7 +150,7 @@ export class NewGuestService extends Service {
       if (guest.clonedContainer !== undefined && isDiskLock(failed)) {
         options.onStep?.({text: `waiting for another clone or disk change of ${guestLabel(guest.clonedContainer)}`})
         await this.clock.sleep(BUSY_POLL_MS * (0.5 + this.clock.random()), options.signal)
-      } else if (races < MOST_RACES && canRetry(guest, failed)) {
+      } else if (races < MAX_RACES && canRetry(guest, failed)) {
         lost.add(vmid.value)
         if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)
         await this.vmids.pause(++races, options)

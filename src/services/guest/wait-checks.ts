@@ -32,7 +32,7 @@ export const FATAL: ReadonlySet<Failure['kind']> = new Set<Failure['kind']>([
 ])
 
 /** Time limit for programs that only read information. */
-const MOST_MS = 15_000
+const MAX_MS = 15_000
 
 /** Queries a guest for more than its status. */
 export class GuestProbe extends Service {
@@ -53,7 +53,7 @@ export class GuestProbe extends Service {
 
   /** Runs a program with the guest agent, and waits for its end. */
   run(guest: GuestRef, command: readonly string[], waitOptions: WaitOptions): ResultAsync<ProgramResult, Failure> {
-    const deadline = Math.min(waitOptions.deadline, this.clock.now() + MOST_MS)
+    const deadline = Math.min(waitOptions.deadline, this.clock.now() + MAX_MS)
     return this.agent
       .exec(running(guest), {command}, {...waitOptions, deadline})
       .map(({exitCode = -1, stdout}) => ({exitCode, stdout: new TextDecoder().decode(stdout)}))

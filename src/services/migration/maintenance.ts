@@ -16,7 +16,7 @@ export type RootShell = (node: string, words: readonly string[]) => Promise<Resu
 const GRACE_MS = 90_000
 const POLL_MS = 2000
 /** Number of failed migrations after which waiting ends, because HA repeats them forever. */
-const MOST_TRIES = 3
+const MAX_TRIES = 3
 
 /** Changes the maintenance mode of a node, and waits until HA has moved its guests away or back. */
 export class MaintenanceMode extends Service {
@@ -74,7 +74,7 @@ export class MaintenanceMode extends Service {
       for (const vmid of moving) if (!now.has(vmid)) tries.set(vmid, (tries.get(vmid) ?? 0) + 1)
       if (now.size > 0 || moving.size > 0) changedAt = this.clock.now()
       moving = now
-      const stuck = missing.find(({haState, vmid}) => haState === 'error' || (tries.get(vmid) ?? 0) >= MOST_TRIES)
+      const stuck = missing.find(({haState, vmid}) => haState === 'error' || (tries.get(vmid) ?? 0) >= MAX_TRIES)
       if (stuck !== undefined) return err(notMoved(stuck, node, direction))
       if (this.clock.now() - changedAt > GRACE_MS) {
         if (isReady && direction === 'back') return ok(guests)

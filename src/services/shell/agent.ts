@@ -30,7 +30,7 @@ export interface CommandEnd extends Omit<CommandState, 'exited'> {
 const SHELL = '/bin/sh'
 /** First interval between polls, in ms. It increases, so that short commands return quickly, and long ones cause few requests. */
 const FIRST_POLL_MS = 40
-const MOST_POLL_MS = 2000
+const MAX_POLL_MS = 2000
 /** How long to retry while the agent is busy or cannot be reached. */
 const SILENCE_MS = 30_000
 const SILENT: ReadonlySet<unknown> = new Set(['agent-fell-silent', 'agent-not-answering', 'lost', 'not-connected'])
@@ -118,7 +118,7 @@ export class AgentService extends Service {
   private async end(vm: Guest, pid: number, waitOptions: WaitOptions): Promise<Result<CommandEnd, Failure>> {
     let heard = this.clock.now()
     for (let attempt = 0; ; attempt++) {
-      const delay = waitOptions.pollIntervalMs ?? Math.min(MOST_POLL_MS, FIRST_POLL_MS * 1.5 ** attempt)
+      const delay = waitOptions.pollIntervalMs ?? Math.min(MAX_POLL_MS, FIRST_POLL_MS * 1.5 ** attempt)
       await this.clock.sleep(delay, waitOptions.signal)
       const gone = checkDeadline(waitOptions, this.clock, `process ${pid} in ${guestLabel(vm)}`)
       if (gone !== undefined) return err(goesOn(gone, vm, pid))

@@ -12,7 +12,7 @@ const FENCE_AFTER = 60
 const LOCK_LIFETIME = 120
 const ROUND_SECONDS = 10
 /** Maximum number of states that a service can pass through in one round. */
-const MOST_STEPS = 4
+const MAX_STEPS = 4
 /** Locks that are obsolete after their node has failed. */
 const STALE_LOCKS = new Set(['backup', 'mounted'])
 
@@ -146,7 +146,7 @@ class Round {
     command: {verb: 'migrate' | 'relocate'; target: string} | undefined,
   ): ServiceRecord {
     let current = service
-    for (let step = 0; step < MOST_STEPS; step++) {
+    for (let step = 0; step < MAX_STEPS; step++) {
       const following = this.next(resource, current, command)
       if (following.state === current.state) return following
       current = following

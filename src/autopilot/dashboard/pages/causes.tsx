@@ -10,7 +10,7 @@ interface Cause {
   readonly tone: Tone
 }
 
-const MOST_NAMES = 12
+const MAX_NAMES = 12
 /** What is said of backups if no problem is known. */
 const LACKS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
@@ -44,13 +44,13 @@ export function Causes({causes}: {readonly causes: readonly Cause[]}) {
           <Sign tone={tone} />
           {names.length} services: {text}
           <p class="problem">
-            {names.slice(0, MOST_NAMES).map((name, at) => (
+            {names.slice(0, MAX_NAMES).map((name, at) => (
               <>
                 {at > 0 && ', '}
                 <a href={pathOf(name)}>{name}</a>
               </>
             ))}
-            {names.length > MOST_NAMES && ` and ${names.length - MOST_NAMES} others`}
+            {names.length > MAX_NAMES && ` and ${names.length - MAX_NAMES} others`}
           </p>
         </li>
       ))}

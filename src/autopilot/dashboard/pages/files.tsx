@@ -13,7 +13,7 @@ interface FilesProps {
   readonly clock: PageClock
 }
 
-const MOST_SHOWN = 1000
+const MAX_SHOWN = 1000
 
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
@@ -48,7 +48,7 @@ export function FilesPage({backup: {id, time}, clock, folder: {entries, path: fo
             </tr>
           </thead>
           <tbody>
-            {entries.slice(0, MOST_SHOWN).map(({isFolder, name, sizeBytes}) => {
+            {entries.slice(0, MAX_SHOWN).map(({isFolder, name, sizeBytes}) => {
               const path = inFolder(folder, name)
               return (
                 <tr>
@@ -65,9 +65,9 @@ export function FilesPage({backup: {id, time}, clock, folder: {entries, path: fo
           </tbody>
         </table>
       )}
-      {entries.length > MOST_SHOWN && (
+      {entries.length > MAX_SHOWN && (
         <p>
-          And {entries.length - MOST_SHOWN} more. To list all:{' '}
+          And {entries.length - MAX_SHOWN} more. To list all:{' '}
           <code>
             homelab autopilot backup files {service} --path {shellWord(folder)}
           </code>

@@ -102,8 +102,8 @@ export async function describePath(path: string): Promise<ApiMethodDescription[]
     if (found === undefined) return []
     const {parameters} = found.method
     // Some methods have different parameters for each type of entry.
-    const variants = parameters.allOf?.flatMap((one) => [one, ...(one.oneOf ?? [])]) ?? [parameters]
-    const properties = Object.assign({}, ...variants.map((one) => one.properties ?? {})) as Record<
+    const variants = parameters.allOf?.flatMap((variant) => [variant, ...(variant.oneOf ?? [])]) ?? [parameters]
+    const properties = Object.assign({}, ...variants.map((variant) => variant.properties ?? {})) as Record<
       string,
       PropertySchema
     >

@@ -180,7 +180,7 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
     fields.length > 0 ? fields.map(([name, fieldText]) => `${name}: ${oneLine(fieldText)}`).join('; ') : oneLine(text)
   if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
     const {hint, ...meaning} = special ?? {kind: 'conflict', details: {reason: 'state'}}
-    const hints = [hint, pendingHint(error.path, fields)].filter((one) => one !== undefined)
+    const hints = [hint, pendingHint(error.path, fields)].filter((text) => text !== undefined)
     return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + said, details)
   }
 

@@ -177,7 +177,9 @@ export class ClusterInfoRepository {
     return ask('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
       .map((row) => {
         const {checks, status} = fieldsIn(row.health)
-        const problems = Object.values(fieldsIn(checks)).map((one) => asText(fieldsIn(fieldsIn(one).summary).message))
+        const problems = Object.values(fieldsIn(checks)).map((check) =>
+          asText(fieldsIn(fieldsIn(check).summary).message),
+        )
         return {status: asText(status) ?? 'unknown', problems: problems.filter((text) => text !== undefined)}
       })
       .orElse((failed) => withoutCeph(failed, undefined))

@@ -35,7 +35,9 @@ export class PoolRepository {
     const what = `read the pool "${pool}"`
     // Nested pools need the parameter, because their names contain `/`. Releases without nested pools only support the path.
     const answer = pool.includes('/')
-      ? ask(what, () => this.connection.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(([one]) => one)
+      ? ask(what, () => this.connection.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(
+          ([details]) => details,
+        )
       : ask(what, () => this.connection.api.pools.$(pool).$get(), withMembers)
     return answer.map(({members}) => membersFrom(members))
   }

@@ -70,8 +70,8 @@ function diskFrom(row: Fields): LocalDisk {
 /** The entries are texts, or objects with the text in `sid`. */
 function textsOf(value: unknown): string[] {
   if (!Array.isArray(value)) return []
-  return value.map((one: unknown) =>
-    typeof one === 'object' && one !== null ? String((one as Fields).sid) : String(one),
+  return value.map((resource: unknown) =>
+    typeof resource === 'object' && resource !== null ? String((resource as Fields).sid) : String(resource),
   )
 }
 

@@ -66,7 +66,7 @@ function conditionFrom({attributes, text}: Fields): DiskCondition {
   const rows = records.safeParse(attributes).data ?? []
   const lines = asText(text) ?? ''
   const value = (ids: readonly string[], line: RegExp): number | undefined => {
-    const [row] = ids.flatMap((id) => rows.filter((one) => asText(one.id)?.trim() === id))
+    const [row] = ids.flatMap((id) => rows.filter((disk) => asText(disk.id)?.trim() === id))
     const found = /^\d[\d,]*/.exec((row === undefined ? line.exec(lines)?.[1] : asText(row.raw)) ?? '')
     return found === null ? undefined : Number(found[0].replaceAll(',', ''))
   }

@@ -100,11 +100,13 @@ export class CommandAccess extends Service {
     if (reason !== 'forbidden' || line === undefined) return failed
     // Some refusals do not name the missing privilege, so the known privileges of the command are checked.
     const checked = await this.check(line, []).unwrapOr([])
-    const missing = byPath(checked.flatMap(({granted, ...one}) => (granted ? [] : `${one.path} ${one.privilege}`)))
+    const missing = byPath(
+      checked.flatMap(({granted, ...requirement}) => (granted ? [] : `${requirement.path} ${requirement.privilege}`)),
+    )
     const [first, ...others] = missing
     if (first === undefined) return failed
     if (others.length === 0 && first.privileges.length === 1) return this.withGrant(failed, first, grantee)
-    const list = missing.map((one) => `${one.privileges.join(', ')} on ${one.path}`).join('; ')
+    const list = missing.map((gap) => `${gap.privileges.join(', ')} on ${gap.path}`).join('; ')
     const command = `homelab auth role ${shellWord([line.command, ...flagsToRepeat(line)].join(' '))} ${grantFlag(grantee)}`
     return {
       ...failed,

@@ -32,7 +32,7 @@ export class GrantService extends Service {
       this.grants.roles(),
       this.grants.subjects(grant.type),
     ] as const).andThen(([all, roles, subjects]) => {
-      const found = all.find((one) => isSame(one, grant))
+      const found = all.find((existing) => isSame(existing, grant))
       const unknown = missing('role', grant.role, idsOf(roles)) ?? missing(grant.type, grant.subject, subjects)
       if (unknown !== undefined) return unknown
       return this.plan({...grant, action: 'add', changed: found?.propagates !== grant.propagates})
@@ -67,7 +67,7 @@ export class GrantService extends Service {
 
   planRemove(grant: Grant): ResultAsync<Plan<GrantChange, GrantChange>, Failure> {
     return this.grants.list().andThen((all) => {
-      const found = all.find((one) => isSame(one, grant))
+      const found = all.find((existing) => isSame(existing, grant))
       return found === undefined
         ? fail('not-found', `${grant.type} ${grant.subject} does not have the role ${grant.role} on ${grant.path}`, {
             hint: 'See: homelab proxmox acl list',

@@ -117,8 +117,8 @@ export class BackupInventoryService extends Service {
           owner.value === undefined
             ? backups.filter(({notes}) => notes?.split('\n')[0]?.trim() === reference.guest)
             : backups
-        const one = sameOwner(candidates, reference.guest)
-        if (one.isErr()) return err(one.error)
+        const owned = sameOwner(candidates, reference.guest)
+        if (owned.isErr()) return err(owned.error)
         if (candidates.length === 0)
           return err(unseen.length > 0 ? notSeen(`a backup of ${reference.guest}`, unseen) : noBackup(reference.guest))
         return pickBackup(candidates, reference)
@@ -196,41 +196,44 @@ export function backupPlaces(
   {nodes, storages}: ClusterResources,
   {node, storages: named}: BackupPlaces,
 ): Result<{requested: BackupPlace[]; unseen: UnseenStorage[]}, Failure> {
-  if (node !== undefined && !nodes.some((one) => one.node === node)) return err(nodeNotFound(node, nodes))
+  if (node !== undefined && !nodes.some((nodeEntry) => nodeEntry.node === node)) return err(nodeNotFound(node, nodes))
 
   const holding = storages.filter(({content}) => content.includes('backup'))
   for (const storage of named ?? []) {
-    if (holding.some((one) => one.storage === storage)) continue
-    const known = storages.some((one) => one.storage === storage)
+    if (holding.some((nodeStorage) => nodeStorage.storage === storage)) continue
+    const known = storages.some((nodeStorage) => nodeStorage.storage === storage)
     return fail(
       known ? 'refused' : 'not-found',
       known
         ? `storage "${storage}" does not hold backups`
         : `storage "${storage}" not found, disabled or not accessible`,
       {
-        hint: `Storages for backups: ${[...new Set(holding.map((one) => one.storage))].sort().join(', ') || 'none'}`,
+        hint: `Storages for backups: ${[...new Set(holding.map((nodeStorage) => nodeStorage.storage))].sort().join(', ') || 'none'}`,
         details: {storage, reason: known ? 'storage-content' : 'storage-unknown'},
       },
     )
   }
 
   const seen = holding.filter(
-    (one) => (named === undefined || named.includes(one.storage)) && (node === undefined || one.node === node),
+    (nodeStorage) =>
+      (named === undefined || named.includes(nodeStorage.storage)) && (node === undefined || nodeStorage.node === node),
   )
-  const online = new Set(nodes.filter(({status}) => status !== 'offline').map((one) => one.node))
-  const usable = (one: NodeStorage): boolean => one.available && online.has(one.node)
+  const online = new Set(nodes.filter(({status}) => status !== 'offline').map((nodeEntry) => nodeEntry.node))
+  const usable = (nodeStorage: NodeStorage): boolean => nodeStorage.available && online.has(nodeStorage.node)
   const requested: BackupPlace[] = []
   const unseen: UnseenStorage[] = []
-  for (const storage of new Set(seen.map((one) => one.storage))) {
-    const entries = seen.filter((one) => one.storage === storage).sort((a, b) => naturalOrder(a.node, b.node))
-    const shared = entries.some((one) => one.shared)
-    const able = entries.filter((one) => usable(one)).map((one) => one.node)
+  for (const storage of new Set(seen.map((nodeStorage) => nodeStorage.storage))) {
+    const entries = seen
+      .filter((nodeStorage) => nodeStorage.storage === storage)
+      .sort((a, b) => naturalOrder(a.node, b.node))
+    const shared = entries.some((nodeStorage) => nodeStorage.shared)
+    const able = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
     if (shared && able.length > 0) requested.push({storage, shared, nodes: able})
-    if (!shared) for (const one of able) requested.push({storage, shared, nodes: [one]})
-    for (const one of entries.filter((entry) => !usable(entry))) {
+    if (!shared) for (const nodeName of able) requested.push({storage, shared, nodes: [nodeName]})
+    for (const unusable of entries.filter((entry) => !usable(entry))) {
       if (shared && able.length > 0) continue
-      const reason = online.has(one.node) ? 'the storage is not available there' : 'the node is offline'
-      unseen.push({storage, node: one.node, reason})
+      const reason = online.has(unusable.node) ? 'the storage is not available there' : 'the node is offline'
+      unseen.push({storage, node: unusable.node, reason})
     }
   }
 
@@ -253,7 +256,7 @@ function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | und
 }
 
 function sameOwner(backups: readonly Backup[], name: string): Result<void, Failure> {
-  const owners = [...new Map(backups.map((one) => [`${one.type ?? ''}/${one.vmid ?? ''}`, one])).values()]
+  const owners = [...new Map(backups.map((backup) => [`${backup.type ?? ''}/${backup.vmid ?? ''}`, backup])).values()]
   if (owners.length < 2) return ok(undefined)
   return fail('ambiguous-name', `there are backups of several guests named "${name}"`, {
     hint: `Use the volume of a backup. The newest ones: ${owners.map(({volume}) => volume).join(', ')}`,

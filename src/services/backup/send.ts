@@ -95,6 +95,6 @@ function startOf(upid: string): number {
 
 /** `known` has only the last tasks of the node, so one that started before all of them is not new. */
 function isNew(upid: string, known: ReadonlySet<string>): boolean {
-  const isOld = known.size > 0 && startOf(upid) < Math.min(...[...known].map((one) => startOf(one)))
+  const isOld = known.size > 0 && startOf(upid) < Math.min(...[...known].map((knownUpid) => startOf(knownUpid)))
   return !known.has(upid) && !isOld
 }

@@ -149,7 +149,9 @@ export class BackupVerification extends Service {
     const resources = await cluster.resources('storage')
     const others = resources.isErr()
       ? []
-      : resources.value.storages.filter((one) => one.storage === storage && one.node !== guest.node && one.available)
+      : resources.value.storages.filter(
+          (nodeStorage) => nodeStorage.storage === storage && nodeStorage.node !== guest.node && nodeStorage.available,
+        )
     for (const {node} of others) {
       const elsewhere = await at(node)
       if (elsewhere.isOk()) return elsewhere

@@ -54,7 +54,10 @@ export class BackupWatch extends Service {
   /** False if the cluster does not answer either. */
   private async isOffline(node: string): Promise<boolean> {
     const resources = await this.cluster.resources('node')
-    return resources.isOk() && resources.value.nodes.some((one) => one.node === node && one.status === 'offline')
+    return (
+      resources.isOk() &&
+      resources.value.nodes.some((nodeEntry) => nodeEntry.node === node && nodeEntry.status === 'offline')
+    )
   }
 }
 

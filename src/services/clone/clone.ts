@@ -133,9 +133,9 @@ export class GuestCloneService extends Service {
     const question = {source, config, linked, target: node ?? source.node, ...defined({snapshot, storage})}
     const obstacle = cloneObstacle(question, resources)
     if (obstacle !== undefined) return errAsync(obstacle)
-    const ranges = resources.nodes.map((one): [string, CreationDefaults] => [
-      one.node,
-      defined({vmids: vmidsOn?.(one.node)}),
+    const ranges = resources.nodes.map((nodeEntry): [string, CreationDefaults] => [
+      nodeEntry.node,
+      defined({vmids: vmidsOn?.(nodeEntry.node)}),
     ])
     const creation: GuestCreateRequest = {
       name,

@@ -208,7 +208,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
       nodes.flatMap(({node}) => {
         const why = missing(
           needs,
-          storages.filter((one) => one.node === node),
+          storages.filter((nodeStorage) => nodeStorage.node === node),
         )
         return why === undefined ? [] : [[node, why] as const]
       }),

@@ -102,7 +102,7 @@ export class HaRuleService extends Service {
   planDelete(name: string): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
     return ResultAsync.combine([this.list(), this.ha.members(), this.hasRules()] as const).andThen(
       ([rules, members, hasRules]) => {
-        const rule = rules.find((one) => one.name === name)
+        const rule = rules.find((candidate) => candidate.name === name)
         if (rule === undefined)
           return failAsync('not-found', `HA rule "${name}" not found`, {hint: 'See: homelab proxmox ha rule list'})
         const change: HaRuleChange = {...rule, changed: true}

@@ -42,7 +42,7 @@ export class HaService extends Service {
       ([members, {services}, {guests}]) =>
         members
           .map(({sid, state, vmid}): HaGuest => {
-            const guest = guests.find((one) => one.vmid === vmid)
+            const guest = guests.find((candidate) => candidate.vmid === vmid)
             return defined({
               vmid,
               name: guest?.name,

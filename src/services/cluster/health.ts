@@ -95,14 +95,14 @@ export function remarksOn(
 
   const versions = [...new Set(nodes.flatMap(({version}) => version ?? []))]
   if (versions.length > 1) {
-    const each = nodes.flatMap(({node, version}) => (version === undefined ? [] : `${node} ${version}`))
-    remarks.push(`the nodes run different versions: ${each.join(', ')}`)
+    const perNode = nodes.flatMap(({node, version}) => (version === undefined ? [] : `${node} ${version}`))
+    remarks.push(`the nodes run different versions: ${perNode.join(', ')}`)
   }
 
   const known = Object.values(offsets)
   if (known.length > 1 && Math.max(...known) - Math.min(...known) > CLOCK_TOLERANCE_SECONDS) {
-    const each = Object.entries(offsets).map(([node, seconds]) => `${node} ${seconds > 0 ? '+' : ''}${seconds} s`)
-    remarks.push(`the clocks of the nodes differ: ${each.join(', ')}`)
+    const perNode = Object.entries(offsets).map(([node, seconds]) => `${node} ${seconds > 0 ? '+' : ''}${seconds} s`)
+    remarks.push(`the clocks of the nodes differ: ${perNode.join(', ')}`)
   }
 
   const failing = (ha?.services ?? []).filter(({state}) => state === 'error' || state === 'fence')

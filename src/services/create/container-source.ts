@@ -194,7 +194,7 @@ export class ContainerSourceService extends Service {
           const file = ociFileName({repository, tag})
           return {
             source,
-            volumeOn: (at) => listed.find((one) => one.file === file && one.on(at))?.volume,
+            volumeOn: (at) => listed.find((template) => template.file === file && template.on(at))?.volume,
             fetchTo: (at) => templateStorage(at, resources.storages, options).map((storage) => volumeAt(storage, file)),
           }
         }),
@@ -229,10 +229,10 @@ function templateStorage(
   storages: readonly NodeStorage[],
   {templateStorage: named}: FetchOptions,
 ): Result<NodeStorage, string> {
-  const able = storages.filter((one) => one.node === node && holdsTemplates(one))
+  const able = storages.filter((nodeStorage) => nodeStorage.node === node && holdsTemplates(nodeStorage))
   if (named !== undefined) {
-    const one = able.find(({storage}) => storage === named)
-    return one === undefined ? err(`storage ${named} does not hold container templates there`) : ok(one)
+    const chosen = able.find(({storage}) => storage === named)
+    return chosen === undefined ? err(`storage ${named} does not hold container templates there`) : ok(chosen)
   }
 
   const [only] = able

@@ -80,11 +80,13 @@ export function importStorage(
   storages: readonly NodeStorage[],
   named: string | undefined,
 ): Result<NodeStorage, Failure> {
-  const able = storages.filter((one) => one.node === node && one.available && holdsFiles(one, 'import'))
-  const desired = named === undefined ? able : able.filter((one) => one.storage === named)
+  const able = storages.filter(
+    (nodeStorage) => nodeStorage.node === node && nodeStorage.available && holdsFiles(nodeStorage, 'import'),
+  )
+  const desired = named === undefined ? able : able.filter((nodeStorage) => nodeStorage.storage === named)
   const [only, another] = desired
   if (only !== undefined && another === undefined) return ok(only)
-  const names = able.map((one) => one.storage)
+  const names = able.map((nodeStorage) => nodeStorage.storage)
   if (only === undefined) {
     return fail(
       'refused',

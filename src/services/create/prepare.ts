@@ -77,7 +77,9 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
 
   /** Places each guest as if the previous ones already existed. If one cannot be created, all are refused. */
   prepare(batches: readonly GuestBatch<R>[]): ResultAsync<PreparedGuest[], Failure> {
-    return Result.combine(batches.map((one) => this.named(one).mapErr((failed) => aboutOne(failed, one, batches))))
+    return Result.combine(
+      batches.map((batch) => this.named(batch).mapErr((failed) => aboutOne(failed, batch, batches))),
+    )
       .andThen((named) => checkTogether(named).map(() => named))
       .asyncAndThen((named) =>
         ResultAsync.combine(named.map(({request}) => this.creation.checkRelease(request))).map(() => named),
@@ -125,7 +127,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
     }
 
     const vmids = await this.pve.service(VmidPicker).suggest(requests, resources.guests)
-    return vmids.map((all) => guests.map((one, index) => ({...one, vmid: all[index] as number})))
+    return vmids.map((all) => guests.map((guest, index) => ({...guest, vmid: all[index] as number})))
   }
 
   private named(order: GuestBatch<R>): Result<NamedBatch<R>, Failure> {

@@ -78,7 +78,7 @@ export function memoryFor({layers}: GuestCreateRequest, fallback: number | undef
   const {requested, defaults, machineClass, nodeDefaults} = layers
   const named = requested.memoryBytes ?? machineClass?.memoryBytes
   if (named !== undefined) return named
-  const usual = [defaults, ...Object.values(nodeDefaults)].flatMap((one) => one.memoryBytes ?? [])
+  const usual = [defaults, ...Object.values(nodeDefaults)].flatMap((nodeDefault) => nodeDefault.memoryBytes ?? [])
   return usual.length === 0
     ? fallback
     : Math.max(...usual, ...(defaults.memoryBytes === undefined ? [fallback ?? 0] : []))

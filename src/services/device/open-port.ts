@@ -145,7 +145,7 @@ export class OpenPortService extends Service {
 
   private async switchOnNic(guest: Guest, nic: string): Promise<Result<unknown, Failure>> {
     const plan = await this.nics.set(guest.type, String(guest.vmid), nic, {firewall: '1'})
-    return plan.asyncAndThen((one) => one.apply({deadline: this.clock.now() + 60_000}))
+    return plan.asyncAndThen((planned) => planned.apply({deadline: this.clock.now() + 60_000}))
   }
 }
 

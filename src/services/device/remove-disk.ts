@@ -149,7 +149,7 @@ export class DiskReleaseService extends Service {
     if (storage === undefined) return okAsync({...facts, destroyed: false})
     return this.storages
       .volumesOf(guest.node, storage, guest.vmid)
-      .map((volumes): DeviceFacts => ({...facts, destroyed: volumes.every((one) => one.volume !== volume)}))
+      .map((volumes): DeviceFacts => ({...facts, destroyed: volumes.every((entry) => entry.volume !== volume)}))
       .orElse(() => okAsync(facts))
   }
 }

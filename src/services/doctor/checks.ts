@@ -69,7 +69,7 @@ export const CHECKS = {
   connection: (facts) =>
     ResultAsync.combine([facts.resources(), facts.reached(), facts.onNode()] as const).map(
       ([{guests, nodes}, answers, onNode]) => {
-        const silent = answers.flatMap((one) => (one.ok ? [] : [[one.target, one.error.message] as const]))
+        const silent = answers.flatMap((answer) => (answer.ok ? [] : [[answer.target, answer.error.message] as const]))
         return nodeFindings(nodes, guests, new Map(silent), onNode)
       },
     ),
@@ -156,7 +156,7 @@ export const CHECKS = {
     return facts
       .ofNodes((node) => disks.list(node), 3)
       .andThen((nodes) => {
-        const all = nodes.flatMap((one) => (one.ok ? one.value : []))
+        const all = nodes.flatMap((result) => (result.ok ? result.value : []))
         const nameOfDisk = ({device, node}: PhysicalDisk) => `${device} on ${node}`
         return facts
           .ofEach(all, ({device, node}) => disks.condition(node, device), nameOfDisk)
@@ -317,11 +317,11 @@ function judged<T>(
   results: readonly TargetResult<T>[],
   judge: (values: T[]) => Diagnosis[],
 ): Diagnosis[] {
-  const failed = results.flatMap((one) => (one.ok ? [] : [one]))
+  const failed = results.flatMap((result) => (result.ok ? [] : [result]))
   const [first] = failed
   const where = failed.length === results.length ? undefined : failed.map(({target}) => target).join(', ')
   return [
-    ...judge(results.flatMap((one) => (one.ok ? [one.value] : []))),
+    ...judge(results.flatMap((result) => (result.ok ? [result.value] : []))),
     ...(first === undefined ? [] : [notChecked(check, first.error, where)]),
   ]
 }

@@ -36,6 +36,8 @@ export class DoctorService {
     )
     // Several checks can find the same problem.
     const isSame = (a: Finding, b: Finding) => a.subject === b.subject && a.message === b.message
-    return bySeverity(found.flat().filter((one, index, all) => all.findIndex((other) => isSame(one, other)) === index))
+    return bySeverity(
+      found.flat().filter((finding, index, all) => all.findIndex((other) => isSame(finding, other)) === index),
+    )
   }
 }

@@ -88,19 +88,21 @@ export class Facts {
     return this.once('storages', () =>
       ResultAsync.combine([this.resources(), this.answering()] as const).andThen(([resources, answering]) => {
         const here = resources.storages.filter(({node}) => answering.has(node))
-        const isFirst = (one: NodeStorage) =>
-          here.find((other) => other.available && other.storage === one.storage) === one
-        const places = here.filter((one) => !one.shared || !one.available || isFirst(one))
+        const isFirst = (nodeStorage: NodeStorage) =>
+          here.find((other) => other.available && other.storage === nodeStorage.storage) === nodeStorage
+        const places = here.filter(
+          (nodeStorage) => !nodeStorage.shared || !nodeStorage.available || isFirst(nodeStorage),
+        )
         return this.ofEach(places, ({node, storage}) => storages.volumes(node, storage)).map((listed) =>
-          here.map((one): StorageOnNode => {
-            const result = listed[places.indexOf(one)]
-            if (result === undefined) return one
+          here.map((nodeStorage): StorageOnNode => {
+            const result = listed[places.indexOf(nodeStorage)]
+            if (result === undefined) return nodeStorage
             return result.ok
-              ? {...one, available: true, volumes: result.value}
+              ? {...nodeStorage, available: true, volumes: result.value}
               : {
-                  ...one,
+                  ...nodeStorage,
                   // A backup server can take long to list its backups.
-                  available: one.available && isUnanswered(result.error),
+                  available: nodeStorage.available && isUnanswered(result.error),
                   reason: result.error.message,
                 }
           }),

@@ -55,7 +55,7 @@ export class TemplateCatalogueService extends Service {
 function nodeToAsk(resources: ClusterResources, node: string | undefined): Result<string, Failure> {
   const unknown = unknownPlace(resources, {node})
   if (unknown !== undefined) return err(unknown)
-  const online = resources.nodes.filter(({status}) => status === 'online').map((one) => one.node)
+  const online = resources.nodes.filter(({status}) => status === 'online').map((nodeEntry) => nodeEntry.node)
   const requested = node ?? online.sort(naturalOrder)[0]
   return requested === undefined ? fail('node-offline', 'no node is online') : ok(requested)
 }

@@ -53,13 +53,13 @@ export class FileArrivals extends Service {
     const volume = volumeId(content, place, name)
     return this.storages
       .volumes(place.node, place.storage, {content})
-      .map((volumes) => volumes.find((one) => one.volume === volume))
+      .map((volumes) => volumes.find((entry) => entry.volume === volume))
   }
 
   /** State of the storage; `no-capacity` if the file does not fit. */
   room({node, storage}: FilePlace, neededBytes: number): ResultAsync<StorageState | undefined, Failure> {
     return this.storages.list(node, {storage}).andThen((listed) => {
-      const state = listed.find((one) => one.storage === storage)
+      const state = listed.find((storageState) => storageState.storage === storage)
       const full = state && lackOfRoom(state, node, neededBytes)
       return full ? err({...full, hint: 'Free up space, or choose another storage with --storage'}) : ok(state)
     })

@@ -185,7 +185,9 @@ export class VolumeFileService extends Service {
     const [node = ''] = nodes
     const deleted = {volume, name, storage, nodes, changed: true} as const
     const isGone = () =>
-      this.storages.volumes(node, storage, {content}).map((volumes) => !volumes.some((one) => one.volume === volume))
+      this.storages
+        .volumes(node, storage, {content})
+        .map((volumes) => !volumes.some((entry) => entry.volume === volume))
     const sent = await repeatedIfLost(() => this.files.delete(node, storage, volume))
     if (sent.isErr()) {
       const gone = sent.error.kind === 'outcome-unknown' && (await isGone()).unwrapOr(false)
@@ -217,13 +219,16 @@ export class VolumeFileService extends Service {
     if (unknown !== undefined) return err(unknown)
     const able = placesOf(content, resources, request)
     const requested = able.filter(
-      (one) => !one.shared || able.find(({shared, storage}) => shared && storage === one.storage) === one,
+      (nodeStorage) =>
+        !nodeStorage.shared ||
+        able.find(({shared, storage}) => shared && storage === nodeStorage.storage) === nodeStorage,
     )
     const {limit, storages} = this
     const done = await fanOut(
       requested,
-      (one) => `${one.storage} on ${one.node}`,
-      (one) => limit.run(one.node, async () => storages.volumes(one.node, one.storage, {content})),
+      (nodeStorage) => `${nodeStorage.storage} on ${nodeStorage.node}`,
+      (nodeStorage) =>
+        limit.run(nodeStorage.node, async () => storages.volumes(nodeStorage.node, nodeStorage.storage, {content})),
       {parallel: PARALLEL},
     )
     const unread = done.flatMap((result) => (result.ok ? [] : [result.error]))
@@ -271,7 +276,7 @@ function obstacleOf(file: VolumeFile, {unknown, users}: FileUse): Failure | unde
   const [user] = users
   const label = fileLabel(file)
   if (user !== undefined) {
-    const all = users.map((one) => `${guestLabel(one)} as ${one.key}`)
+    const all = users.map((user) => `${guestLabel(user)} as ${user.key}`)
     return failure('refused', `${label} is used by ${all.join(', ')}`, {
       hint: `Eject it first: homelab proxmox vm config set ${user.vmid} ${user.key}=none,media=cdrom; or delete it anyway with --force`,
       details: {reason: 'in-use', volume: file.volume, usedBy: users},

@@ -24,33 +24,35 @@ export class VolumeFinder extends Service {
    */
   async nodesWith(volume: string, resources: ClusterResources, node?: string): Promise<Result<FoundVolume, Failure>> {
     const [storage = ''] = volume.split(':')
-    const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((one) => one.node))
+    const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((nodeEntry) => nodeEntry.node))
     const able = resources.storages.filter(
-      (one) =>
-        one.storage === storage &&
-        one.available &&
-        online.has(one.node) &&
-        (node === undefined || one.node === node || one.shared),
+      (nodeStorage) =>
+        nodeStorage.storage === storage &&
+        nodeStorage.available &&
+        online.has(nodeStorage.node) &&
+        (node === undefined || nodeStorage.node === node || nodeStorage.shared),
     )
     if (able.length === 0) return err(noStorage(storage, volume, resources, node))
-    const requested = able.filter((one, index) => !one.shared || able.findIndex(({shared}) => shared) === index)
+    const requested = able.filter(
+      (nodeStorage, index) => !nodeStorage.shared || able.findIndex(({shared}) => shared) === index,
+    )
     const done = await fanOut(
       requested,
-      (one) => one.node,
-      (one) => this.storages.volumes(one.node, storage).map((volumes) => ({one, volumes})),
+      (nodeStorage) => nodeStorage.node,
+      (nodeStorage) => this.storages.volumes(nodeStorage.node, storage),
       {parallel: PARALLEL},
     )
     const seen: Volume[] = []
     const nodes = new Set<string>()
     for (const [index, result] of done.entries()) {
-      const one = requested[index] as NodeStorage
+      const queried = requested[index] as NodeStorage
       if (!result.ok && result.error.kind !== 'permission') return err(result.error)
-      if (result.ok) seen.push(...result.value.volumes)
-      if (result.ok && !result.value.volumes.some((each) => each.volume === outer(volume))) continue
-      for (const each of one.shared ? able : [one]) nodes.add(each.node)
+      if (result.ok) seen.push(...result.value)
+      if (result.ok && !result.value.some((each) => each.volume === outer(volume))) continue
+      for (const each of queried.shared ? able : [queried]) nodes.add(each.node)
     }
 
-    const sizeBytes = seen.find((one) => one.volume === volume)?.sizeBytes
+    const sizeBytes = seen.find((entry) => entry.volume === volume)?.sizeBytes
     return nodes.size > 0 ? ok({nodes, ...(sizeBytes !== undefined && {sizeBytes})}) : err(noVolume(volume, seen, node))
   }
 }
@@ -61,7 +63,9 @@ function outer(volume: string): string {
 }
 
 function noStorage(storage: string, volume: string, {storages}: ClusterResources, node: string | undefined): Failure {
-  const names = new Set(storages.flatMap((one) => (node === undefined || one.node === node ? [one.storage] : [])))
+  const names = new Set(
+    storages.flatMap((nodeStorage) => (node === undefined || nodeStorage.node === node ? [nodeStorage.storage] : [])),
+  )
   const where = node === undefined ? '' : ` on ${node}`
   return failure('not-found', `no active storage "${storage}"${where} for "${volume}"`, {
     hint: `${didYouMean(storage, names)}Storages: ${[...names].join(', ') || 'none'}`,
@@ -70,7 +74,7 @@ function noStorage(storage: string, volume: string, {storages}: ClusterResources
 }
 
 function noVolume(volume: string, seen: readonly Volume[], node: string | undefined): Failure {
-  const ids = [...new Set(seen.map((one) => one.volume))]
+  const ids = [...new Set(seen.map((entry) => entry.volume))]
   const folderOf = (id: string): string => id.slice(0, id.lastIndexOf('/') + 1)
   const others = ids.filter((id) => folderOf(id) === folderOf(volume)).slice(0, 10)
   return failure('not-found', `volume "${volume}" not found${node === undefined ? '' : ` on ${node}`}`, {

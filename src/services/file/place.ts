@@ -32,13 +32,15 @@ export function choosePlace(
   if (unknown !== undefined) return err(unknown)
   const desired = placesOf(content, resources, {node: request.node})
   const able = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
-  const places = able.filter((one, index) => !one.shared || able.findIndex((each) => isSame(each, one)) === index)
+  const places = able.filter(
+    (nodeStorage, index) => !nodeStorage.shared || able.findIndex((each) => isSame(each, nodeStorage)) === index,
+  )
   const [only, another] = places
   if (only === undefined) return err(noPlace(content, resources, request, desired))
   if (another !== undefined) return err(severalPlaces(content, resources, request, places))
   const nodes = nodesOf(only, resources)
   const candidates = able.map(({node}) => node).sort(naturalOrder)
-  const node = near.find((one) => candidates.includes(one)) ?? candidates[0] ?? only.node
+  const node = near.find((nodeName) => candidates.includes(nodeName)) ?? candidates[0] ?? only.node
   return ok({node, nodes, storage: only.storage, shared: only.shared})
 }
 
@@ -54,12 +56,12 @@ export function placesOf(
 ): NodeStorage[] {
   const online = onlineNodes(resources)
   return resources.storages.filter(
-    (one) =>
-      one.available &&
-      online.has(one.node) &&
-      holdsFiles(one, content) &&
-      (node === undefined || one.node === node) &&
-      (storage === undefined || one.storage === storage),
+    (nodeStorage) =>
+      nodeStorage.available &&
+      online.has(nodeStorage.node) &&
+      holdsFiles(nodeStorage, content) &&
+      (node === undefined || nodeStorage.node === node) &&
+      (storage === undefined || nodeStorage.storage === storage),
   )
 }
 
@@ -80,11 +82,11 @@ export function unseenPlaces(
   const seen = placesOf(content, resources, request)
   return resources.storages
     .filter(
-      (one) =>
-        holdsFiles(one, content) &&
-        (request.node === undefined || one.node === request.node) &&
-        (request.storage === undefined || one.storage === request.storage) &&
-        !seen.some((other) => isSame(one, other)),
+      (nodeStorage) =>
+        holdsFiles(nodeStorage, content) &&
+        (request.node === undefined || nodeStorage.node === request.node) &&
+        (request.storage === undefined || nodeStorage.storage === request.storage) &&
+        !seen.some((other) => isSame(nodeStorage, other)),
     )
     .map(({node, storage}) => ({storage, node, why: online.has(node) ? 'not-available' : 'node-offline'}))
 }
@@ -93,14 +95,14 @@ export function unseenPlaces(
 export function nodesOf(place: NodeStorage, resources: ClusterResources): string[] {
   if (!place.shared) return [place.node]
   const online = onlineNodes(resources)
-  const same = resources.storages.filter((one) => isSame(one, place))
-  const rank = (one: NodeStorage): number => (one.available && online.has(one.node) ? 0 : 1)
+  const same = resources.storages.filter((nodeStorage) => isSame(nodeStorage, place))
+  const rank = (nodeStorage: NodeStorage): number => (nodeStorage.available && online.has(nodeStorage.node) ? 0 : 1)
   return same.sort((a, b) => rank(a) - rank(b) || naturalOrder(a.node, b.node)).map(({node}) => node)
 }
 
 /** Why a named node or storage cannot be used. */
 export function unknownPlace(resources: ClusterResources, {node, storage}: PlacementRequest): Failure | undefined {
-  if (node !== undefined && !resources.nodes.some((one) => one.node === node))
+  if (node !== undefined && !resources.nodes.some((nodeEntry) => nodeEntry.node === node))
     return nodeNotFound(node, resources.nodes)
   if (node !== undefined && !onlineNodes(resources).has(node)) {
     return failure('node-offline', `node ${node} is offline`, {
@@ -110,7 +112,9 @@ export function unknownPlace(resources: ClusterResources, {node, storage}: Place
   }
 
   if (storage === undefined) return undefined
-  const nodes = resources.storages.flatMap((one) => (one.storage === storage ? [one.node] : [])).sort(naturalOrder)
+  const nodes = resources.storages
+    .flatMap((nodeStorage) => (nodeStorage.storage === storage ? [nodeStorage.node] : []))
+    .sort(naturalOrder)
   if (nodes.length === 0) return unknownStorage(storage, resources.storages)
   return node === undefined || nodes.includes(node)
     ? undefined
@@ -128,12 +132,14 @@ function noPlace(
 ): Failure {
   const {plural} = FILE_KINDS[content]
   const where = node === undefined ? '' : ` on ${node}`
-  const names = others.map((one) => describeStorage(one, resources.storages))
+  const names = others.map((nodeStorage) => describeStorage(nodeStorage, resources.storages))
   const hint =
     names.length > 0
       ? `Storages for ${plural}: ${[...new Set(names)].join(', ')}`
       : `Enable the content type "${content}" for a directory or NFS storage: Datacenter, Storage, Edit`
-  const first = resources.storages.find((one) => one.storage === storage && (node === undefined || one.node === node))
+  const first = resources.storages.find(
+    (nodeStorage) => nodeStorage.storage === storage && (node === undefined || nodeStorage.node === node),
+  )
   if (first === undefined)
     return failure('refused', `no active storage for ${plural}${where}`, {hint, details: {reason: 'storage-content'}})
   if (holdsFiles(first, content)) {
@@ -157,8 +163,14 @@ function severalPlaces(
   {storage}: PlacementRequest,
   places: readonly NodeStorage[],
 ): Failure {
-  const described = places.map((one) => describeStorage(one, storages)).join(', ')
-  const details = {places: places.map((one) => ({storage: one.storage, node: one.node, shared: one.shared}))}
+  const described = places.map((nodeStorage) => describeStorage(nodeStorage, storages)).join(', ')
+  const details = {
+    places: places.map((nodeStorage) => ({
+      storage: nodeStorage.storage,
+      node: nodeStorage.node,
+      shared: nodeStorage.shared,
+    })),
+  }
   return storage === undefined
     ? failure('usage', `there is more than one storage for ${FILE_KINDS[content].plural}`, {
         hint: `Choose one with --storage NAME, and with --node NAME if several nodes have it: ${described}`,

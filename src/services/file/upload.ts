@@ -169,7 +169,7 @@ export class FileUploadService extends Service {
     const found = await Promise.all(
       nodes.map((node) => findLostTask(this.pve, {node, type: 'imgcopy', isOurs}, sinceMs, options.signal)),
     )
-    const upid = found.find((one) => one !== undefined)
+    const upid = found.find((taskId) => taskId !== undefined)
     if (upid !== undefined) return ok(upid)
     const there = (await this.arrivals.there(upload)).unwrapOr(undefined)
     if (there?.sizeBytes === sizeBytes && there.createdAt !== before?.createdAt)

@@ -233,13 +233,13 @@ export class ConfigService extends Service {
   private async claimName({changes}: ConfigDelta, guest: Guest, signal?: AbortSignal): Promise<Result<void, Failure>> {
     const {type, vmid} = guest
     const key = nameKey(type)
-    const {after, before} = changes.find((one) => one.key === key)!
+    const {after, before} = changes.find((change) => change.key === key)!
     const name = String(after)
     const owner = await this.namesakes.owner({name, vmid}, signal)
     if (owner === undefined) return ok(undefined)
     let now = name
     // The former name may be taken by now, too.
-    for (const other of [String(before ?? ''), spareName(name, vmid)].filter((one) => one !== '')) {
+    for (const other of [String(before ?? ''), spareName(name, vmid)].filter((fallback) => fallback !== '')) {
       const changed = await this.configs.change(guest, `rename ${guestLabel(guest)}`, {[key]: other}, {inTask: false})
       if (changed.isErr()) break
       now = other
@@ -326,7 +326,7 @@ export class ConfigService extends Service {
     const what =
       meanwhile.length === 0
         ? 'and may be changed back, or in its snapshots'
-        : meanwhile.map((one) => sayDifference(one)).join('; ')
+        : meanwhile.map((difference) => sayDifference(difference)).join('; ')
     return failure(
       'digest-changed',
       `${guestLabel(guest)} was changed in the meantime (${what}); nothing was changed`,

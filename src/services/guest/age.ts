@@ -37,9 +37,9 @@ export class AgeService extends Service {
     return selectorOf(selectors).map((matches) => {
       const old: Guest[] = []
       const unknown: Guest[] = []
-      for (const one of read) {
-        if (!one.ok) continue
-        const {config, guest} = one.value
+      for (const result of read) {
+        if (!result.ok) continue
+        const {config, guest} = result.value
         const tags = String(config?.['tags'] ?? '')
           .split(/[;, ]+/)
           .filter(Boolean)

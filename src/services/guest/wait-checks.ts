@@ -103,7 +103,7 @@ export class GuestChecks extends Service {
             const family = condition.kind === 'ip4' ? 4 : 6
             return (await found()).match((all) => {
               // Static addresses of the configuration do not count, because only the guest knows whether it really uses them.
-              const [first] = all.filter((each) => each.family === family && each.source !== 'config')
+              const [first] = all.filter((entry) => entry.family === family && entry.source !== 'config')
               return first === undefined ? pending('it has no such address') : met(first.address)
             }, unseen)
           }

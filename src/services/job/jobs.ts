@@ -94,7 +94,10 @@ export class BackupJobService extends Service {
 
   show(id: string): ResultAsync<JobDetails, Failure> {
     return ResultAsync.combine([this.find(id), this.cluster.resources('vm'), this.jobs.included(id)]).map(
-      ([job, {guests}, included]) => ({...viewOf(job, guests), saves: included.map((one) => savesOf(one, guests))}),
+      ([job, {guests}, included]) => ({
+        ...viewOf(job, guests),
+        saves: included.map((includedGuest) => savesOf(includedGuest, guests)),
+      }),
     )
   }
 
@@ -145,7 +148,7 @@ export class BackupJobService extends Service {
     return (changed ? accepted(repeatedIfLost(send)) : okAsync<void, Failure>(undefined))
       .andThen(() => ResultAsync.combine([this.jobs.list(), this.cluster.resources('vm')]))
       .andThen(([jobs, {guests}]) => {
-        const job = jobs.find((one) => one.id === id)
+        const job = jobs.find((candidate) => candidate.id === id)
         if (job === undefined) return err(notThere(id, isNew))
         const left = jobDifferences(job.options, parameters, unset)
         if (left.length > 0) return err(otherwise(id, left))
@@ -221,7 +224,7 @@ export function viewOf({options: _options, vmids, exclude, ...job}: BackupJob, g
 }
 
 function named(vmid: number, guests: readonly Guest[]): JobGuest {
-  const guest = guests.find((one) => one.vmid === vmid)
+  const guest = guests.find((candidate) => candidate.vmid === vmid)
   return guest === undefined ? {vmid, missing: true} : guestOnNode(guest)
 }
 
@@ -235,9 +238,9 @@ function savesOf({vmid, volumes}: IncludedGuest, guests: readonly Guest[]): JobD
 }
 
 export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJob, Failure> {
-  const job = jobs.find((one) => one.id === id)
+  const job = jobs.find((candidate) => candidate.id === id)
   if (job !== undefined) return ok(job)
-  const ids = jobs.map((one) => one.id)
+  const ids = jobs.map((candidate) => candidate.id)
   return fail('not-found', `backup job "${id}" not found`, {
     hint: `${didYouMean(id, ids)}To list them: homelab proxmox job list`,
     details: {id},

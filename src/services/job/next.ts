@@ -88,7 +88,7 @@ export class JobNextService extends Service {
     const reported = await Promise.all(
       nodes.map(async (node) => [node, (await this.nodes.timeZone(node)).unwrapOr(undefined)] as const),
     )
-    return new Map(reported.filter((one): one is [string, string] => one[1] !== undefined && isTimeZone(one[1])))
+    return new Map(reported.filter((pair): pair is [string, string] => pair[1] !== undefined && isTimeZone(pair[1])))
   }
 }
 

@@ -30,18 +30,20 @@ export function jobWarnings(job: JobOptions, resources: ClusterResources): Resul
   if (!places.some(({content}) => content.includes('backup')))
     return err(noBackups(job.storage, places.length > 0, resources))
   const missing = [...new Set(saved.map((guest) => guest.node))].filter(
-    (one) => !places.some((place) => place.node === one),
+    (nodeName) => !places.some((place) => place.node === nodeName),
   )
-  for (const one of missing) {
-    const names = saved.filter((guest) => guest.node === one).map((guest) => nameOf(guest))
-    warnings.push(`storage ${job.storage} is not on node ${one}: the job will fail there for ${names.join(', ')}`)
+  for (const nodeName of missing) {
+    const names = saved.filter((guest) => guest.node === nodeName).map((guest) => nameOf(guest))
+    warnings.push(`storage ${job.storage} is not on node ${nodeName}: the job will fail there for ${names.join(', ')}`)
   }
 
   return ok(warnings)
 }
 
 function noBackups(storage: string, known: boolean, {storages}: ClusterResources): Failure {
-  const able = [...new Set(storages.filter(({content}) => content.includes('backup')).map((one) => one.storage))].sort()
+  const able = [
+    ...new Set(storages.filter(({content}) => content.includes('backup')).map((nodeStorage) => nodeStorage.storage)),
+  ].sort()
   return failure(
     known ? 'refused' : 'not-found',
     known ? `storage "${storage}" does not hold backups` : `storage "${storage}" not found, disabled or not accessible`,

@@ -33,19 +33,21 @@ export async function askNodes(
     })
   const isSilent = new Set(resources.nodes.flatMap(({node, status}) => (status === 'unknown' ? [node] : [])))
   const missing = resources.storages
-    .filter((one) => isMissing(one) && !isSilent.has(one.node))
+    .filter((nodeStorage) => isMissing(nodeStorage) && !isSilent.has(nodeStorage.node))
     .map(({node, storage}) => storagesOf(node, storage))
   const [answers, found] = await Promise.all([Promise.all(silent), Promise.all(missing)])
   const answering = new Map(answers.flat().map((answer) => [answer.node.node, answer.node]))
   const states = new Map(
-    [...answers.flat().flatMap((answer) => answer.storages), ...found.flat()].map((one) => [
-      `${one.node} ${one.storage}`,
-      one,
+    [...answers.flat().flatMap((answer) => answer.storages), ...found.flat()].map((nodeStorage) => [
+      `${nodeStorage.node} ${nodeStorage.storage}`,
+      nodeStorage,
     ]),
   )
   return {
     ...resources,
     nodes: resources.nodes.map((node) => answering.get(node.node) ?? node),
-    storages: resources.storages.map((one) => states.get(`${one.node} ${one.storage}`) ?? one),
+    storages: resources.storages.map(
+      (nodeStorage) => states.get(`${nodeStorage.node} ${nodeStorage.storage}`) ?? nodeStorage,
+    ),
   }
 }

@@ -10,7 +10,8 @@ import type {Inventory} from './inventory.js'
 /** The guest on its present node; `not-found` if it was deleted, even if a new guest on another node has its VMID. */
 export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, Failure> {
   const {name, type, vmid} = guest
-  const find = ({guests}: ClusterResources) => guests.find((one) => one.vmid === vmid && one.type === type)
+  const find = ({guests}: ClusterResources) =>
+    guests.find((candidate) => candidate.vmid === vmid && candidate.type === type)
   return cluster.resources('vm').andThen((resources) => {
     const now = find(resources)
     if (now === undefined) return errAsync(vanished(guest))

@@ -92,8 +92,10 @@ export class Inventory extends ClusterRepository {
         : reported.guests.map((guest) => (offline.has(guest.node) ? {...guest, status: 'unknown' as const} : guest))
     const read = listsOf(guests.filter(({node, status}) => status === 'unknown' && !offline.has(node)))
     const resources = {...reported, guests}
-    const isMissing = (one: NodeStorage) =>
-      !one.available && (storages === 'all' || storages.includes(one.storage)) && !offline.has(one.node)
+    const isMissing = (nodeStorage: NodeStorage) =>
+      !nodeStorage.available &&
+      (storages === 'all' || storages.includes(nodeStorage.storage)) &&
+      !offline.has(nodeStorage.node)
     const silent = kind !== 'vm' && reported.nodes.some(({status}) => status === 'unknown')
     const complete =
       silent || reported.storages.some(isMissing)

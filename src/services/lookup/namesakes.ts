@@ -29,7 +29,7 @@ export class Namesakes extends Service {
   private async other({name, vmid}: Pick<Guest, 'name' | 'vmid'>): Promise<Guest | undefined> {
     const current = await this.cluster.current({})
     const guests = current.map((resources) => resources.guests).unwrapOr([])
-    const [other] = guests.filter((one) => one.name === name && one.vmid !== vmid).sort(byVmid)
+    const [other] = guests.filter((candidate) => candidate.name === name && candidate.vmid !== vmid).sort(byVmid)
     if (other === undefined) return undefined
     // If a node did not answer, the list may contain old names of its guests.
     const config = (await this.guests.config(other)).unwrapOr<Record<string, unknown>>({})

@@ -69,7 +69,7 @@ const HINTS = {
 } as const
 
 function nowhere(guest: string, {rejected}: Placement<NodeCandidate>): Failure {
-  const lacks = rejected.find((one) => one.lacks !== undefined)?.lacks
+  const lacks = rejected.find((rejection) => rejection.lacks !== undefined)?.lacks
   return failure(
     lacks === undefined ? 'refused' : 'no-capacity',
     `no node can take "${guest}": ${rejected.map(({node, reason}) => `${node}: ${reason}`).join('; ')}`,

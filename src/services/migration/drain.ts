@@ -128,7 +128,7 @@ export class DrainService extends Service {
     }
 
     const {blocked, withStopped} = resumed && journal !== undefined ? journal : {}
-    const there = facts.nodes.find((one) => one.node === node)
+    const there = facts.nodes.find((nodeEntry) => nodeEntry.node === node)
     const isOn = there !== undefined && inMaintenance(there)
     const hasHa = facts.guests.some((guest) => guest.node === node && leavesByHa(guest))
     const obstacle = hasHa && !isOn ? await this.maintenance.obstacle(node) : undefined

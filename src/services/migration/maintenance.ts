@@ -66,7 +66,7 @@ export class MaintenanceMode extends Service {
       const missing = guests.filter(
         (guest) => isMoving(guest) || (takesMemory(guest) && (guest.node === node) === (direction === 'away')),
       )
-      const there = look.value.nodes.find((one) => one.node === node)
+      const there = look.value.nodes.find((nodeEntry) => nodeEntry.node === node)
       const isReady = there !== undefined && inMaintenance(there) === (direction === 'away')
       if (missing.length === 0 && (isReady || direction === 'away')) return ok(guests)
 

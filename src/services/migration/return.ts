@@ -88,7 +88,7 @@ export class ReturnService extends Service {
     const facts = await this.facts.look(({vmid}) => vmids.has(vmid))
     return facts.andThen((known) => {
       const maintenance = journal.maintenance === true
-      if (!maintenance && known.nodes.some((one) => one.node === node && inMaintenance(one)))
+      if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
         return err(maintained(node))
       const policy = this.policyFor(journal, known)
       const ready = maintenance ? withMaintenance(known, node, false) : known
@@ -218,7 +218,7 @@ export class ReturnService extends Service {
     if (before.isErr()) return err(before.error)
     const ended = maintenance ? await mode.set(node, false) : ok(undefined)
     // The failure does not matter if the maintenance mode has already ended.
-    if (ended.isErr() && before.value.nodes.some((one) => one.node === node && inMaintenance(one)))
+    if (ended.isErr() && before.value.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
       return err(ended.error)
     const vmids = new Set(byHa.map(({vmid}) => vmid))
     const moved = await mode.moved(node, 'back', vmids, waitOptions)

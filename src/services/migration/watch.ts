@@ -43,7 +43,7 @@ export class DrainWatch extends Service {
   async ready(node: string): Promise<Result<void, Failure>> {
     const status = await this.cluster.status()
     return status.andThen(({cluster, members}) => {
-      const member = members.find((one) => one.node === node)
+      const member = members.find((nodeEntry) => nodeEntry.node === node)
       if (member === undefined) return err(nodeNotFound(node, members))
       if (cluster === undefined || members.length < 2) {
         return fail('refused', `cannot move guests: ${node} is the only node`, {
@@ -109,7 +109,7 @@ export class DrainWatch extends Service {
     if (found.isErr()) return unknown(failed, `and its location is unknown: ${found.error.message}`)
     const guest = found.value.guests.find(({vmid}) => vmid === who.vmid)
     if (guest === undefined) return unknown(failed, 'and it is missing in the list of guests')
-    const node = found.value.nodes.find((one) => one.node === guest.node)
+    const node = found.value.nodes.find((nodeEntry) => nodeEntry.node === guest.node)
     if (node?.status !== 'online')
       return unknown(
         failed,

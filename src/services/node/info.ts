@@ -76,11 +76,11 @@ export class NodeInfoService extends Service {
     return this.up(node)
       .andThen(() => this.info.certificates(node))
       .map((certificates) =>
-        certificates.map((one) => ({
-          ...one,
-          ...(one.notAfter !== undefined && {
+        certificates.map((certificate) => ({
+          ...certificate,
+          ...(certificate.notAfter !== undefined && {
             daysLeft: Math.floor(
-              (Date.parse(one.notAfter) - Math.max(this.clock.now(), this.pve.serverClock.now())) / DAY_MS,
+              (Date.parse(certificate.notAfter) - Math.max(this.clock.now(), this.pve.serverClock.now())) / DAY_MS,
             ),
           }),
         })),
@@ -122,7 +122,9 @@ export class NodeInfoService extends Service {
       const known = resources.nodes.map(({node}) => node).sort(naturalOrder)
       if (names.length === 0)
         return okAsync(
-          known.filter((name) => resources.nodes.some((one) => one.node === name && one.status === 'online')),
+          known.filter((name) =>
+            resources.nodes.some((nodeEntry) => nodeEntry.node === name && nodeEntry.status === 'online'),
+          ),
         )
       for (const name of names) {
         const checked = checkNode(name, undefined, resources)

@@ -82,7 +82,7 @@ export class NodePowerService extends Service {
     const status = await this.cluster.status()
     if (status.isErr()) return err(status.error)
     const {cluster, members} = status.value
-    const member = members.find((one) => one.node === node)
+    const member = members.find((nodeEntry) => nodeEntry.node === node)
     if (member === undefined) return err(nodeNotFound(node, members))
     if (verb === 'wake') return ok(!member.online)
     if (!member.online) {
@@ -204,11 +204,11 @@ export class NodePowerService extends Service {
     const status = await this.cluster.status()
     if (status.isErr()) return err(status.error)
     const {members} = status.value
-    const member = members.find((one) => one.node === node)
+    const member = members.find((nodeEntry) => nodeEntry.node === node)
     if (member === undefined) return err(nodeNotFound(node, members))
     const look = await this.cluster.resources('node')
     return look.map(({nodes}) => {
-      const own = nodes.find((one) => one.node === node)
+      const own = nodes.find((nodeEntry) => nodeEntry.node === node)
       return {
         member: member.online,
         online: member.online && own?.status === 'online',

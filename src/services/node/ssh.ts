@@ -37,7 +37,7 @@ export class NodeSshService extends Service {
     const {hosts = {}, identityFile, port, user = 'root'} = this.settings
     const configured = Object.hasOwn(hosts, node) ? hosts[node] : undefined
     return this.cluster.status().andThen(({members}) => {
-      const member = members.find((each) => each.node === node)
+      const member = members.find((nodeEntry) => nodeEntry.node === node)
       if (member === undefined) return err(nodeNotFound(node, members))
       const host = configured ?? member.ip
       if (!member.online) return fail('node-offline', `node ${node} is offline`, {details: {node}})

@@ -54,7 +54,7 @@ export class PlacementService extends Service {
         this.facts
           .complete(resources, (guest) => guest.vmid === vmid)
           .andThen((facts) => {
-            const guest = facts.guests.find((one) => one.vmid === vmid)
+            const guest = facts.guests.find((candidate) => candidate.vmid === vmid)
             if (guest === undefined) return fail('not-found', `guest ${nameOrId} no longer exists`)
             const placement = explainGuest(facts, guest, policy)
             return chooseNode(placement, named, guestLabel(guest), resources).map(({candidate}): GuestPlacement => {
@@ -62,12 +62,14 @@ export class PlacementService extends Service {
                 guest: {...guestRef(guest), node: guest.node, status: guest.status},
                 node: candidate.node,
                 reason: named === undefined ? placementReason(placement) : 'requested with --to',
-                ranked: placement.candidates.map((one) => ({
-                  node: one.node,
-                  score: readable(one.score ?? 0),
-                  parts: readableParts(one.parts ?? []),
-                  ...(one.freeMemoryAfterBytes !== undefined && {freeMemoryAfterBytes: one.freeMemoryAfterBytes}),
-                  guestCount: one.guestCount,
+                ranked: placement.candidates.map((candidate) => ({
+                  node: candidate.node,
+                  score: readable(candidate.score ?? 0),
+                  parts: readableParts(candidate.parts ?? []),
+                  ...(candidate.freeMemoryAfterBytes !== undefined && {
+                    freeMemoryAfterBytes: candidate.freeMemoryAfterBytes,
+                  }),
+                  guestCount: candidate.guestCount,
                 })),
                 rejected: placement.rejected,
                 memoryCeiling: policy.memoryCeiling,
@@ -96,7 +98,7 @@ export class PlacementService extends Service {
           const places = new Map<number, Result<BetterPlace, Failure>>()
           let facts = first
           for (const vmid of desired) {
-            const guest = facts.guests.find((one) => one.vmid === vmid)
+            const guest = facts.guests.find((candidate) => candidate.vmid === vmid)
             if (guest === undefined) {
               places.set(vmid, fail('not-found', `guest ${vmid} no longer exists`))
               continue
@@ -118,8 +120,8 @@ export class PlacementService extends Service {
 
 function withoutNode({candidates, rejected}: Placement<NodeCandidate>, node: string): Placement<NodeCandidate> {
   return {
-    candidates: candidates.filter((one) => one.node !== node),
-    rejected: rejected.filter((one) => one.node !== node),
+    candidates: candidates.filter((candidate) => candidate.node !== node),
+    rejected: rejected.filter((rejection) => rejection.node !== node),
   }
 }
 
@@ -127,7 +129,7 @@ function withoutNode({candidates, rejected}: Placement<NodeCandidate>, node: str
 function withArrival(facts: PlacementFacts, guest: PlacementGuest, to: string): PlacementFacts {
   return {
     ...facts,
-    guests: facts.guests.map((one) => (one.vmid === guest.vmid ? {...one, node: to} : one)),
+    guests: facts.guests.map((candidate) => (candidate.vmid === guest.vmid ? {...candidate, node: to} : candidate)),
     nodes: facts.nodes.map((node) =>
       node.node === to && node.memoryUsedBytes !== undefined
         ? {...node, memoryUsedBytes: node.memoryUsedBytes + runningMemory(guest)}

@@ -103,10 +103,10 @@ export class PlacementFactsService extends Service {
       ),
     )
     return ResultAsync.fromSafePromise(Promise.all(reads)).andThen((done) => {
-      const broken = done.find((one) => one.isErr() && !isUntold(one.error))
+      const broken = done.find((result) => result.isErr() && !isUntold(result.error))
       return broken?.isErr() === true
         ? errAsync<Map<number, Record<string, unknown>>, Failure>(broken.error)
-        : okAsync(new Map(done.flatMap((one) => (one.isOk() ? [one.value] : []))))
+        : okAsync(new Map(done.flatMap((result) => (result.isOk() ? [result.value] : []))))
     })
   }
 
@@ -122,7 +122,7 @@ export class PlacementFactsService extends Service {
     return ResultAsync.fromSafePromise<Map<string, Set<string>>, Failure>(
       // A login without the privilege gets an empty list instead of an error.
       Promise.all(reads).then(
-        (done) => new Map(done.flatMap((one) => (one.isOk() && one.value[1].size > 0 ? [one.value] : []))),
+        (done) => new Map(done.flatMap((result) => (result.isOk() && result.value[1].size > 0 ? [result.value] : []))),
       ),
     )
   }
@@ -187,9 +187,9 @@ function factsOf(
   mappings: Mappings,
 ): PlacementFacts {
   const all = [...mappings].flatMap(([kind, list]) =>
-    list.map((one) => ({...one, name: mappingId({kind, mapping: one.id})})),
+    list.map((mapping) => ({...mapping, name: mappingId({kind, mapping: mapping.id})})),
   )
-  const live = new Set(all.filter((one) => one.live).map(({name}) => name))
+  const live = new Set(all.filter((mapping) => mapping.live).map(({name}) => name))
   return {
     storages: resources.storages,
     rules,

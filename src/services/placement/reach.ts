@@ -68,7 +68,7 @@ export class ReachCheck extends Service {
     for (const {bytes = 0, storage} of storages) desired.set(storage, (desired.get(storage) ?? 0) + bytes)
     for (const [storage, bytes] of desired) {
       const states = bytes === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
-      const state = states.find((one) => one.storage === storage)
+      const state = states.find((storageState) => storageState.storage === storage)
       const full = state === undefined ? undefined : lackOfRoom(state, node, bytes, overcommit)
       if (full !== undefined) return full
     }
@@ -107,7 +107,7 @@ export class ReachCheck extends Service {
     const listed = await this.storages.volumes(node, storage, {content: 'snippets'})
     if (listed.isErr())
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
-    if (listed.value.some((one) => one.volume === volume)) return undefined
+    if (listed.value.some((entry) => entry.volume === volume)) return undefined
     const path = `/storage/${storage}`
     const own = (await this.access.permissions(path)).unwrapOr<Record<string, unknown>>({})[path]
     const seesAll = typeof own === 'object' && own !== null && 'Datastore.Allocate' in own

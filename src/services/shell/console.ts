@@ -156,7 +156,7 @@ export class ConsoleService extends Service {
     try {
       return await Promise.race([left, terminal.closed])
     } finally {
-      for (const each of undo) each()
+      for (const cleanUp of undo) cleanUp()
     }
   }
 

@@ -161,7 +161,7 @@ export class SnapshotCreateService extends Service {
     const states = (await this.storages.list(guest.node)).unwrapOr([])
     if (states.length === 0) return undefined
     const storage = memoryStorage(config, states)
-    const state = states.find((one) => one.storage === storage)
+    const state = states.find((storageState) => storageState.storage === storage)
     const memory = (Number.parseInt(String(config['memory'] ?? '512').replace('current=', ''), 10) || 0) * MIB
     const details = {vmid: guest.vmid, node: guest.node, storage}
     const cannot = `the memory of ${guestLabel(guest)} cannot be stored on "${storage}"`

@@ -142,7 +142,9 @@ export class SnapshotRollbackService extends Service {
     if (read.isErr()) return read.error
     const disks = disksInSnapshot(guest.type, read.value)
     const seen = states.unwrapOr([])
-    const away = disks.find(({storage}) => seen.some((one) => one.storage === storage && !(one.enabled && one.active)))
+    const away = disks.find(({storage}) =>
+      seen.some((storageState) => storageState.storage === storage && !(storageState.enabled && storageState.active)),
+    )
     if (away !== undefined) {
       return failure(
         'refused',

@@ -92,7 +92,7 @@ export class StorageChangeService extends Service {
         ResultAsync.combine([this.definitions.list(), this.cluster.resources('node')] as const).andThen(
           ([definitions, resources]) => {
             const {storage, type, values} = checked
-            const existing = definitions.find((one) => one.storage === storage)
+            const existing = definitions.find((definition) => definition.storage === storage)
             if (existing !== undefined && !isDefinedSo(existing, checked)) return err(alreadyThere(existing))
             const changes = existing === undefined
             return membersFrom(values['nodes'], resources)

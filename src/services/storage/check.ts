@@ -55,7 +55,7 @@ export class StorageCheck extends Service {
 
     return this.require({node, storage}).andThen(() =>
       this.storages.volumes(node, storage).andThen((volumes) => {
-        const found = volumes.find((one) => one.volume === volume)
+        const found = volumes.find((entry) => entry.volume === volume)
         return found === undefined ? err(unknownVolume(node, volume, volumes)) : ok(found)
       }),
     )
@@ -72,7 +72,9 @@ export class StorageCheck extends Service {
       .map(({storages}) => storages)
       .orElse(() => okAsync([]))
       .andThen((all) => {
-        const nodes = all.filter((one) => one.storage === storage && one.node !== node).map((one) => one.node)
+        const nodes = all
+          .filter((nodeStorage) => nodeStorage.storage === storage && nodeStorage.node !== node)
+          .map((nodeStorage) => nodeStorage.node)
         const hint = alternatives(states, content, node, all)
         if (nodes.length > 0) {
           return failAsync(
@@ -85,14 +87,14 @@ export class StorageCheck extends Service {
           )
         }
 
-        if (states.some((one) => one.storage === storage)) {
+        if (states.some((storageState) => storageState.storage === storage)) {
           return failAsync('refused', `storage "${storage}" is disabled`, {
             hint: `To enable it: homelab proxmox storage enable ${shellWord(storage)}. ${hint}`,
             details: {reason: 'storage-disabled', storage, node},
           })
         }
 
-        const names = states.map((one) => one.storage)
+        const names = states.map((storageState) => storageState.storage)
         return failAsync('not-found', `storage "${storage}" not found on node ${node}, or not accessible`, {
           hint: `${didYouMean(storage, names)}${hint}`,
           details: {reason: 'storage-unknown', storage, node},
@@ -154,21 +156,26 @@ function alternatives(
   all: readonly NodeStorage[] = [],
 ): string {
   const able = states
-    .filter((one) => one.enabled && one.active && (content === undefined || one.content.includes(content)))
+    .filter(
+      (storageState) =>
+        storageState.enabled &&
+        storageState.active &&
+        (content === undefined || storageState.content.includes(content)),
+    )
     .sort((a, b) => naturalOrder(a.storage, b.storage))
-    .map(({freeBytes, ...one}) => ({
-      ...one,
+    .map(({freeBytes, ...storageState}) => ({
+      ...storageState,
       node,
       available: true,
       ...(freeBytes !== undefined && {totalBytes: freeBytes, usedBytes: 0}),
     }))
   return able.length === 0
     ? `Node ${node} has no suitable storage`
-    : `Suitable storages on ${node}: ${able.map((one) => describeStorage(one, all)).join(', ')}`
+    : `Suitable storages on ${node}: ${able.map((storageState) => describeStorage(storageState, all)).join(', ')}`
 }
 
 function unknownVolume(node: string, volume: string, volumes: readonly Volume[]): Failure {
-  const names = volumes.map((one) => one.volume)
+  const names = volumes.map((entry) => entry.volume)
   const list = `homelab proxmox storage content ${shellWord(storageOf(volume) ?? 'STORAGE')} --node ${node}`
   return failure('not-found', `volume "${volume}" not found on node ${node}`, {
     hint: `${didYouMean(volume, names)}To list volumes: ${list}`,

@@ -121,7 +121,7 @@ export class StorageRemovalService extends Service {
 
   private remove(storage: string): ResultAsync<void, Failure> {
     const {definitions} = this
-    const isGone = () => definitions.list().map((all) => !all.some((one) => one.storage === storage))
+    const isGone = () => definitions.list().map((all) => !all.some((definition) => definition.storage === storage))
     return repeatedIfLost(() => definitions.remove(storage))
       .map(() => true)
       .orElse((failed) =>

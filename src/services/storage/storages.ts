@@ -192,7 +192,7 @@ export class StorageService extends Service {
 
   private stateOn({storage}: StorageDefinition, node: string): ResultAsync<StorageOnNode, Failure> {
     return this.nodeStorages.list(node, {storage}).andThen((states) => {
-      const state = states.find((one) => one.storage === storage)
+      const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined || !state.enabled) return okAsync<StorageOnNode, Failure>({node, state: 'disabled'})
       const {active, freeBytes, totalBytes, usedBytes} = state
       // An inactive storage only reports zeros.
@@ -224,7 +224,9 @@ export function placesOf(
   only?: string,
 ): StoragePlace[] {
   const online = nodes.filter(({status}) => status !== 'offline').map(({node}) => node)
-  const available = new Set(storages.filter((one) => one.available).map(({node, storage}) => `${node} ${storage}`))
+  const available = new Set(
+    storages.filter((nodeStorage) => nodeStorage.available).map(({node, storage}) => `${node} ${storage}`),
+  )
   return definitions
     .filter(({enabled}) => enabled)
     .flatMap(({nodes: limits, shared, storage}) => {
@@ -250,7 +252,7 @@ export function placesOffline(
     .flatMap((definition) => {
       const {shared, storage} = definition
       const isSeen = (node: string): boolean =>
-        seen.some((one) => one.storage === storage && (shared || one.node === node))
+        seen.some((storageState) => storageState.storage === storage && (shared || storageState.node === node))
       return nodesOf(definition, members)
         .filter((node) => (only === undefined || node === only) && !isSeen(node))
         .map((node) => ({storage, node, shared}))
@@ -278,7 +280,7 @@ function rowsByNode(definition: StorageDefinition, {nodes, storages}: ClusterRes
     definition,
     nodes.map(({node}) => node),
   ).map((node): NodeStorageRow => {
-    const here = storages.find((one) => one.storage === storage && one.node === node)
+    const here = storages.find((nodeStorage) => nodeStorage.storage === storage && nodeStorage.node === node)
     // Proxmox VE reports the last values of an offline node for five minutes.
     const available = here?.available === true && !offline.has(node)
     return {
@@ -351,7 +353,7 @@ export function definitionOf(name: string, all: readonly StorageDefinition[]): R
 
 function nowhere(definition: StorageDefinition, {nodes}: ClusterResources, node: string | undefined): Failure {
   const {storage} = definition
-  const members = nodes.map((one) => one.node)
+  const members = nodes.map((nodeEntry) => nodeEntry.node)
   const there = nodesOf(definition, members)
   if (node !== undefined && !members.includes(node)) return nodeNotFound(node, nodes)
   return node === undefined || there.includes(node)

@@ -86,7 +86,7 @@ export class StorageUsageService extends Service {
     const [states, listed] = await Promise.all([this.statesOf(places, bounds), this.listed(places, bounds)])
     return {
       storages: listed
-        .map((one) => usageOf(one, definitions, states.get(one.node)))
+        .map((nodeStorage) => usageOf(nodeStorage, definitions, states.get(nodeStorage.node)))
         .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node)),
       guests: guestUsages(listed, resources.guests),
       failed: listed.flatMap(({error}) => error ?? []),
@@ -129,12 +129,12 @@ function usageOf(
   definitions: readonly StorageDefinition[],
   states: readonly StorageState[] = [],
 ): StorageUsage {
-  const state = states.find((one) => one.storage === storage && one.active)
+  const state = states.find((storageState) => storageState.storage === storage && storageState.active)
   const {freeBytes, totalBytes, usedBytes} = state ?? {}
   return {
     storage,
     ...(!shared && {node}),
-    type: definitions.find((one) => one.storage === storage)?.type ?? '',
+    type: definitions.find((definition) => definition.storage === storage)?.type ?? '',
     shared,
     ...defined({totalBytes, usedBytes, freeBytes}),
     ...(totalBytes !== undefined &&

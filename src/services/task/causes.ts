@@ -110,7 +110,7 @@ export function causesOf(
 }
 
 export function guestAt(guests: readonly Guest[], vmid: number): AffectedGuest | undefined {
-  const guest = guests.find((one) => one.vmid === vmid)
+  const guest = guests.find((candidate) => candidate.vmid === vmid)
   if (guest === undefined) return undefined
   const {lock, status} = guest
   return {...guestOnNode(guest), status, ...(lock !== undefined && {lock})}

@@ -94,12 +94,12 @@ export class TaskListService extends Service {
     const found = new Map<string, TaskSummary>()
     const missing: {node: string; reason: string}[] = []
     const failures: Failure[] = []
-    for (const one of requested) {
-      if (one.listed === undefined) missing.push({node: one.node, reason: one.reason})
-      else if (one.listed.isOk()) for (const task of one.listed.value) found.set(task.upid, task)
+    for (const answer of requested) {
+      if (answer.listed === undefined) missing.push({node: answer.node, reason: answer.reason})
+      else if (answer.listed.isOk()) for (const task of answer.listed.value) found.set(task.upid, task)
       else {
-        failures.push(one.listed.error)
-        missing.push({node: one.node, reason: one.listed.error.message})
+        failures.push(answer.listed.error)
+        missing.push({node: answer.node, reason: answer.listed.error.message})
       }
     }
 

@@ -211,7 +211,7 @@ export class TemplateMaker extends Service {
       ...(String(config['template'] ?? '0') === '1' ? [] : ['it is not a template']),
       ...(cloudInitDrive(config) === undefined ? ['it has no cloud-init drive'] : []),
       ...(readProvenance(String(config['description'] ?? '')) === undefined ? ['its notes are wrong'] : []),
-      ...(listed.value.some((one) => one.volume === volume) ? [] : [`its disk is not on ${storage}`]),
+      ...(listed.value.some((entry) => entry.volume === volume) ? [] : [`its disk is not on ${storage}`]),
     ]
     return wrong.length === 0
       ? ok(undefined)

@@ -101,9 +101,10 @@ export class TemplateRefreshService extends Service {
             ok({guest, read: await this.guests.config(guest).andThen((config) => builtHere(guest, config))}),
           {parallel: 4, failFast: false},
         )
-        return read.flatMap((one) =>
-          one.ok && (names.length > 0 || one.value.read.isOk() || one.value.read.error.details?.['reason'] !== NOT_OURS)
-            ? [one.value]
+        return read.flatMap((result) =>
+          result.ok &&
+          (names.length > 0 || result.value.read.isOk() || result.value.read.error.details?.['reason'] !== NOT_OURS)
+            ? [result.value]
             : [],
         )
       })

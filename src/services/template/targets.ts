@@ -47,10 +47,12 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
     const done = new Set<string>()
     for (const {isShared: shared, node, storage} of nodes) {
       if (done.has(node)) continue
-      const same = shared ? nodes.filter((one) => one.storage === storage).map((one) => one.node) : [node]
-      for (const one of same) done.add(one)
+      const same = shared
+        ? nodes.filter((nodeStorage) => nodeStorage.storage === storage).map((nodeStorage) => nodeStorage.node)
+        : [node]
+      for (const nodeName of same) done.add(nodeName)
       // Some of the nodes may have no storage for the image.
-      const able = same.find((one) => importStorage(one, resources.storages, imageStorage).isOk())
+      const able = same.find((nodeName) => importStorage(nodeName, resources.storages, imageStorage).isOk())
       spots.push({node: able ?? node, serves: servedBy(able ?? node, storage, resources)})
     }
 
@@ -61,7 +63,9 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
 /** The nodes that can use the disks of a template. */
 export function servedBy(node: string, storage: string, resources: ClusterResources): string[] {
   if (!isShared(node, storage, resources)) return [node]
-  const same = resources.storages.filter((one) => one.shared && one.storage === storage).map((one) => one.node)
+  const same = resources.storages
+    .filter((nodeStorage) => nodeStorage.shared && nodeStorage.storage === storage)
+    .map((nodeStorage) => nodeStorage.node)
   return [...new Set([node, ...same])].sort(naturalOrder)
 }
 
@@ -116,5 +120,7 @@ function storageFor(node: string, layers: CreationLayers, {storages}: ClusterRes
 }
 
 function isShared(node: string, storage: string, {storages}: ClusterResources): boolean {
-  return storages.some((one) => one.node === node && one.storage === storage && one.shared)
+  return storages.some(
+    (nodeStorage) => nodeStorage.node === node && nodeStorage.storage === storage && nodeStorage.shared,
+  )
 }

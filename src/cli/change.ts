@@ -185,9 +185,9 @@ class Change<T, P extends object, D extends TaskResult> {
     const previews: TargetResult<object>[] = []
     for (const [index, {targets, title}] of stages.entries()) {
       if (isStaged && title !== undefined) lines.push(`${title}:`)
-      for (const {plan, target, text: shown} of targets.flatMap((one) => this.#planned.get(one) ?? [])) {
+      for (const {plan, target, text: shown} of targets.flatMap((item) => this.#planned.get(item) ?? [])) {
         const turn = isStaged && {stage: index + 1}
-        const preview = plan.map((one) => ({dryRun: true, ...change.about?.(target), ...turn, ...one.preview}))
+        const preview = plan.map((value) => ({dryRun: true, ...change.about?.(target), ...turn, ...value.preview}))
         previews.push(targetResult(change.nameOf(target), preview))
         lines.push(shown)
       }
@@ -206,7 +206,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const known = this.#planned.get(target)?.plan
     const plan = known ?? (await this.plan(target))
     if (known === undefined) await this.warn(plan)
-    return plan.asyncAndThen((one) => one.apply(applyOptions(this.command, this.flags)))
+    return plan.asyncAndThen((value) => value.apply(applyOptions(this.command, this.flags)))
   }
 
   private async makeOne(target: T): Promise<object> {
@@ -235,7 +235,7 @@ class Change<T, P extends object, D extends TaskResult> {
         return result
       }
       const done = await this.fanOut(stage.targets, make, flags['fail-fast'])
-      if (command.signal.aborted || (flags['fail-fast'] === true && done.some((one) => !one.ok))) break
+      if (command.signal.aborted || (flags['fail-fast'] === true && done.some((outcome) => !outcome.ok))) break
       const pause = index + 1 < stages.length ? (stage.pauseMs?.(valuesOf(done)) ?? 0) : 0
       if (pause > 0) {
         command.detail(`waiting ${formatDuration(pause / 1000)} before the next guests`)
@@ -250,14 +250,16 @@ class Change<T, P extends object, D extends TaskResult> {
   private async report(ended: readonly TargetResult<D>[]): Promise<object> {
     const {change, command, flags, text} = this
     const done = await Promise.all(
-      ended.map(async (one) => (one.ok ? one : {...one, error: await command.withGrant(one.error)})),
+      ended.map(async (outcome) =>
+        outcome.ok ? outcome : {...outcome, error: await command.withGrant(outcome.error)},
+      ),
     )
     command.progress.stop()
     const {running, stopped} = command.interruption
     const requested = change.targets.length
     const values = valuesOf(done)
     const isStopped = stopped === 'interrupted' || stopped === 'terminated'
-    const left = done.flatMap((one) => (one.ok ? [] : (one.error.upid ?? [])))
+    const left = done.flatMap((outcome) => (outcome.ok ? [] : (outcome.error.upid ?? [])))
     const started =
       flags.wait === false ? values.flatMap(({upid, task}) => (task === undefined ? (upid ?? []) : [])) : []
     const open = isStopped ? [...new Set([...left, ...running])] : stopped === undefined ? started : []
@@ -267,7 +269,7 @@ class Change<T, P extends object, D extends TaskResult> {
     }
 
     if (!isStopped) command.checkWarnings(flags, tasksOf(values), resultsOf(done, requested))
-    const lines = done.map((one) => (one.ok ? text.done(one.value) : failedText(one)))
+    const lines = done.map((outcome) => (outcome.ok ? text.done(outcome.value) : failedText(outcome)))
     const last = text.summary?.(resultsOf(done, requested), started.length)
     const shown = showResults(command, done, requested, {
       text: requested === 0 ? '' : [...lines, last ?? []].flat().join('\n'),
@@ -322,7 +324,7 @@ function showNative(command: BaseCommand, commands: readonly NativeLine[]): obje
 }
 
 function valuesOf<V>(done: readonly TargetResult<V>[]): V[] {
-  return done.flatMap((one) => (one.ok ? [one.value] : []))
+  return done.flatMap((outcome) => (outcome.ok ? [outcome.value] : []))
 }
 
 function tasksOf(results: readonly TaskResult[]): TaskReport[] {

@@ -23,6 +23,6 @@ export function settleFlags(values: Record<string, unknown>, flags: Interfaces.F
 /** Accepts an incomplete command line, to parse what is there. */
 export function withoutRequired<T extends {readonly args?: object; readonly flags?: object}>(input: T): T {
   const optional = (all: object | undefined) =>
-    Object.fromEntries(Object.entries(all ?? {}).map(([name, one]) => [name, {...one, required: false}]))
+    Object.fromEntries(Object.entries(all ?? {}).map(([name, definition]) => [name, {...definition, required: false}]))
   return {...input, args: optional(input.args), flags: optional(input.flags)}
 }

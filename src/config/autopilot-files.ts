@@ -13,21 +13,21 @@ export function isFile(file: string): boolean {
 export function filesOf(file: string): string[] {
   const project = path.dirname(file)
   const known = new Set<string>()
-  const found = (one: string): string[] => {
-    const stats = fs.statSync(one, {throwIfNoEntry: false})
-    if (stats === undefined || known.has(fs.realpathSync(one))) return []
-    const real = fs.realpathSync(one)
+  const found = (entry: string): string[] => {
+    const stats = fs.statSync(entry, {throwIfNoEntry: false})
+    if (stats === undefined || known.has(fs.realpathSync(entry))) return []
+    const real = fs.realpathSync(entry)
     known.add(real)
     if (stats.isDirectory()) {
-      const names = fs.readdirSync(one).filter((name) => name !== '.git')
-      return names.sort().flatMap((name) => found(path.join(one, name)))
+      const names = fs.readdirSync(entry).filter((name) => name !== '.git')
+      return names.sort().flatMap((name) => found(path.join(entry, name)))
     }
 
     if (!stats.isFile()) return []
     // A plugin that is a link finds its libraries beside its target. Only those in the project come from its author.
-    const isLinked = path.dirname(real) !== fs.realpathSync(path.dirname(one))
+    const isLinked = path.dirname(real) !== fs.realpathSync(path.dirname(entry))
     const isOurs = real.startsWith(`${fs.realpathSync(project)}${path.sep}`)
-    return [one, ...(isLinked && isOurs ? found(path.dirname(real)) : [])]
+    return [entry, ...(isLinked && isOurs ? found(path.dirname(real)) : [])]
   }
   return [file, ...['services.d', 'plugins.d'].flatMap((name) => found(path.join(project, name)))]
 }
@@ -35,9 +35,9 @@ export function filesOf(file: string): string[] {
 /** Digest of all files. The user's approval is valid for exactly this content. */
 export function digestOf(file: string): string {
   const hash = createHash('sha256')
-  for (const one of filesOf(file)) {
-    const content = createHash('sha256').update(fs.readFileSync(one)).digest('hex')
-    hash.update(`${content} ${path.relative(path.dirname(file), one)}\n`)
+  for (const entry of filesOf(file)) {
+    const content = createHash('sha256').update(fs.readFileSync(entry)).digest('hex')
+    hash.update(`${content} ${path.relative(path.dirname(file), entry)}\n`)
   }
 
   return hash.digest('hex')

@@ -17,8 +17,8 @@ export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Fail
     (async () => {
       const acquired = await until(
         async () => {
-          const one = acquire(lock)
-          if (one.isErr() || one.value) return one
+          const acquired = acquire(lock)
+          if (acquired.isErr() || acquired.value) return acquired
           breakStale(lock)
           return undefined
         },

@@ -46,7 +46,7 @@ export abstract class GrantCommand extends BaseCommand {
   override async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof GrantCommand)
     const [type, subject] = (['user', 'group', 'token'] as const)
-      .map((one): [SubjectType, string | undefined] => [one, flags[one]])
+      .map((subjectType): [SubjectType, string | undefined] => [subjectType, flags[subjectType]])
       .find(([, value]) => value !== undefined) ?? ['user', undefined]
     const propagates = (flags as {propagate?: boolean}).propagate ?? true
     const path = await this.unwrap(accessPath(args.path, await this.use(GuestService)))

@@ -74,10 +74,10 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   }
 
   if (current.startsWith('-')) {
-    const unused = known.filter((one) => !one.names.some((name) => typed.includes(name)))
+    const unused = known.filter((option) => !option.names.some((name) => typed.includes(name)))
     return startingWith(
       current,
-      unused.flatMap((one) => one.names.map((name): Candidate => [name, one.description])),
+      unused.flatMap((option) => option.names.map((name): Candidate => [name, option.description])),
     )
   }
 

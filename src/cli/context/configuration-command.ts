@@ -86,9 +86,9 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
       approved: isApproved(file, project, this.environment),
       lines: [
         ...text.trimEnd().split('\n'),
-        ...others.flatMap((one) => [
-          `# ${path.relative(path.dirname(file), one)}`,
-          ...(/\.ya?ml$/.test(one) ? fs.readFileSync(one, 'utf8').trimEnd().split('\n') : []),
+        ...others.flatMap((included) => [
+          `# ${path.relative(path.dirname(file), included)}`,
+          ...(/\.ya?ml$/.test(included) ? fs.readFileSync(included, 'utf8').trimEnd().split('\n') : []),
         ]),
       ],
     }))

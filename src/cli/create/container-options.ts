@@ -62,7 +62,7 @@ export const containerOptions = {
     firewall: only('Enable the Proxmox VE firewall on the network interface.'),
     dns: list("DNS servers to use instead of the node's DNS servers", 'ADDRESS[,ADDRESS]', {
       api: 'nameserver',
-      send: (servers: string[]) => asIs(servers.flatMap((one) => one.split(/[\s,]+/)).join(' ')),
+      send: (servers: string[]) => asIs(servers.flatMap((list) => list.split(/[\s,]+/)).join(' ')),
     }),
     search: text('DNS search domain.', 'DOMAIN', {key: 'searchDomain', api: 'searchdomain', send: asIs}),
   }),

@@ -40,18 +40,20 @@ export function mergeContainerOptions(typed: ContainerOptions, file: ContainerOp
  */
 export function containerRequest(
   ask: ContainerOptions,
-  around: ContainerInputEnvironment,
+  environment: ContainerInputEnvironment,
 ): Result<ContainerCreateRequest, Failure> {
   const {download = false, templateStorage} = ask
-  return guestRequest('lxc', ask, around).andThen((request) =>
-    Result.combine([sourceOf(ask, around.machineClass), setupOf(ask, around.sshKeys), checkPassword(around)]).map(
-      ([source, setup]) => ({
-        ...request,
-        source,
-        setup,
-        fetch: {download, ...(templateStorage !== undefined && {templateStorage})},
-      }),
-    ),
+  return guestRequest('lxc', ask, environment).andThen((request) =>
+    Result.combine([
+      sourceOf(ask, environment.machineClass),
+      setupOf(ask, environment.sshKeys),
+      checkPassword(environment),
+    ]).map(([source, setup]) => ({
+      ...request,
+      source,
+      setup,
+      fetch: {download, ...(templateStorage !== undefined && {templateStorage})},
+    })),
   )
 }
 
@@ -143,15 +145,15 @@ function netsOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'net
   const nothing: NetSpec = new Map()
   if (nets.length === 1 && nets[0] === 'none') return ok({net: nothing, nets: [], netless: true})
   const net = short.length === 0 ? ok<NetSpec, Failure>(nothing) : parseNetSpec(short.join(','), 'lxc')
-  return Result.combine([net, Result.combine(nets.map((text) => parseNetSpec(text, 'lxc')))]).map(([one, all]) => ({
-    net: one,
+  return Result.combine([net, Result.combine(nets.map((text) => parseNetSpec(text, 'lxc')))]).map(([first, all]) => ({
+    net: first,
     nets: all,
   }))
 }
 
 function featuresOf(features: readonly string[]): Result<string[], Failure> {
-  const desired = features.map((one) => (one.includes('=') ? one : `${one}=1`))
-  const wrong = desired.find((one) => !/^(?:force_rw_sys|fuse|keyctl|mknod)=[01]$|^mount=[\w; ]+$/.test(one))
+  const desired = features.map((feature) => (feature.includes('=') ? feature : `${feature}=1`))
+  const wrong = desired.find((feature) => !/^(?:force_rw_sys|fuse|keyctl|mknod)=[01]$|^mount=[\w; ]+$/.test(feature))
   return wrong === undefined
     ? ok(desired)
     : fail('usage', `invalid value for --feature: "${wrong}"`, {

@@ -25,14 +25,14 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const hasSource = args['template'] !== undefined || ['class', 'empty', 'file', 'image', 'iso', 'oci'].some(has)
     if (hasSource) return []
     const {type, settings, pve} = {type: this.guestType, settings: await this.settings(), pve: await this.pve()}
-    const [{creationQuestions}, {overviewOf, surroundingsOf}] = await Promise.all([
+    const [{creationQuestions}, {overviewOf, loadWizardContext}] = await Promise.all([
       import('./questions.js'),
-      import('./surroundings.js'),
+      import('./wizard-context.js'),
     ])
-    const around = await this.unwrap(surroundingsOf(type, settings, pve, this.environment))
-    this.note(overviewOf(around.resources))
+    const wizard = await this.unwrap(loadWizardContext(type, settings, pve, this.environment))
+    this.note(overviewOf(wizard.resources))
     const isAsked = ({key}: Question) => !has(key.slice(2))
-    return creationQuestions(around, args['name'] !== undefined).filter(isAsked)
+    return creationQuestions(wizard, args['name'] !== undefined).filter(isAsked)
   }
 
   protected override async answered(answers: Answers): Promise<void> {

@@ -69,7 +69,7 @@ export const asIs = (value: boolean | number | string): Result<boolean | number 
 
 export function inGroup<T extends OptionTable>(helpGroup: string, table: T): T {
   return Object.fromEntries(
-    Object.entries(table).map(([name, one]) => [name, {...one, flag: {...one.flag, helpGroup}}]),
+    Object.entries(table).map(([name, definition]) => [name, {...definition, flag: {...definition.flag, helpGroup}}]),
   ) as T
 }
 
@@ -81,7 +81,9 @@ export function flagsOf<T extends OptionTable>(table: T): {[Flag in keyof T]: T[
 export function fieldsOf<T extends OptionTable>(
   table: T,
 ): {[Flag in keyof T as KeyOf<Flag, T[Flag]>]: T[Flag]['field']} {
-  return Object.fromEntries(Object.entries(table).map(([name, one]) => [keyOf(name, one), one.field])) as never
+  return Object.fromEntries(
+    Object.entries(table).map(([name, definition]) => [keyOf(name, definition), definition.field]),
+  ) as never
 }
 
 /** The given flags, with the keys that they have in a file. A boolean flag that is not given does not override the file. */

@@ -16,7 +16,7 @@ import {asPercent} from '../output/human.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Answers, Choice, Question} from '../terminal/questions.js'
-import type {Surroundings} from './surroundings.js'
+import type {WizardContext} from './wizard-context.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
 const MIB = 1024 ** 2
@@ -52,13 +52,13 @@ const templateIn = ({guests}: ClusterResources, type: GuestType, answers: Answer
  * Questions about node, name, source and size of a new guest.
  * @param isNamed true if the command line contains the name
  */
-export function creationQuestions(around: Surroundings, isNamed: boolean): readonly Question[] {
-  const {resources, settings, type} = around
+export function creationQuestions(wizard: WizardContext, isNamed: boolean): readonly Question[] {
+  const {resources, settings, type} = wizard
   const noun = guestNoun(type)
   const nodes = resources.nodes.toSorted((a, b) => naturalOrder(a.node, b.node))
   const {memoryBytes} = usualFor(type, DEFAULT_OS)
   const best = placeGuest({memoryBytes, refused: new Map(), storagesOn: () => []}, resources)
-  const files = new FileChoices(around)
+  const files = new FileChoices(wizard)
   const nodeOf = (answers: Answers): string => {
     const named = first(answers, '--node') ?? (nodes.length === 1 ? nodes[0]?.node : undefined)
     const able = best.candidates.find(({node}) => files.isOn(node, answers)) ?? best.candidates[0]
@@ -90,7 +90,7 @@ export function creationQuestions(around: Surroundings, isNamed: boolean): reado
           const cpu = asPercent(node.cpuUsage ?? 0)
           return {
             value: node.node,
-            text: `${node.node.padEnd(widest(nodes.map((one) => one.node)))}  ${formatSize(free)} free, CPU ${cpu}`,
+            text: `${node.node.padEnd(widest(nodes.map((entry) => entry.node)))}  ${formatSize(free)} free, CPU ${cpu}`,
             details: `${node.status}, memory ${formatSize(free)} of ${formatSize(node.memoryBytes ?? 0)} free, ${node.cpus} CPUs, ${resources.guests.filter((guest) => guest.node === node.node).length} guests`,
             obstacle: nodeObstacle(node),
           }
@@ -112,10 +112,10 @@ export function creationQuestions(around: Surroundings, isNamed: boolean): reado
     {
       key: '--vmid',
       ask: 'VMID:',
-      when: () => around.nextVmid !== undefined,
+      when: () => wizard.nextVmid !== undefined,
       usual(answers) {
         const {vmids} = usual(answers)
-        return String((vmids && freeVmid(vmids, new Set(used.keys()))) ?? around.nextVmid)
+        return String((vmids && freeVmid(vmids, new Set(used.keys()))) ?? wizard.nextVmid)
       },
       check(text) {
         const owner = used.get(Number(text))
@@ -126,7 +126,7 @@ export function creationQuestions(around: Surroundings, isNamed: boolean): reado
         )
       },
     },
-    ...sourceQuestions(around, files),
+    ...sourceQuestions(wizard, files),
     {
       key: '--cores',
       ask: 'CPU cores:',
@@ -150,7 +150,7 @@ export function creationQuestions(around: Surroundings, isNamed: boolean): reado
       key: '--storage',
       ask: 'On which storage?',
       usual: (answers) => usual(answers).storage,
-      choices: (answers) => storageChoices(around, nodeOf(answers), templateOf(answers) !== undefined),
+      choices: (answers) => storageChoices(wizard, nodeOf(answers), templateOf(answers) !== undefined),
     },
     {
       key: '--bridge',
@@ -158,9 +158,9 @@ export function creationQuestions(around: Surroundings, isNamed: boolean): reado
       when: (answers) => templateOf(answers) === undefined,
       usual: (answers) => usual(answers).bridge,
       choices: async (answers) =>
-        (await around.bridges(nodeOf(answers))).map((bridge) => ({value: bridge, text: bridge})),
+        (await wizard.bridges(nodeOf(answers))).map((bridge) => ({value: bridge, text: bridge})),
     },
-    ...accessQuestions(around),
+    ...accessQuestions(wizard),
     yesNo('--start', `Start the ${noun} when it is ready?`),
     {
       key: '?end',
@@ -189,11 +189,11 @@ const osOf = (answers: Answers): string => windowsOn(first(answers, '--iso') ?? 
 class FileChoices {
   readonly #nodes = new Map<string, readonly string[]>()
 
-  constructor(private readonly around: Surroundings) {}
+  constructor(private readonly wizard: WizardContext) {}
 
   /** The files that a node can use, without duplicates and without ISO images that only contain drivers. */
   async on(node: string | undefined): Promise<readonly Choice[]> {
-    const files = await this.around.files()
+    const files = await this.wizard.files()
     for (const {nodes, value} of files) this.#nodes.set(value, nodes)
     return files.filter(({nodes, text}) => (node === undefined || nodes.includes(node)) && !isDriverDisc(text))
   }
@@ -205,7 +205,7 @@ class FileChoices {
   }
 }
 
-function sourceQuestions({catalogue, images, resources, type}: Surroundings, files: FileChoices): readonly Question[] {
+function sourceQuestions({catalogue, images, resources, type}: WizardContext, files: FileChoices): readonly Question[] {
   const templates = resources.guests
     .filter((guest) => guest.template && guest.type === type && guest.name !== undefined)
     .map(({name = '', node}): Choice => ({value: name, text: name, details: `template on ${node}`}))
@@ -219,9 +219,9 @@ function sourceQuestions({catalogue, images, resources, type}: Surroundings, fil
         async choices(answers) {
           const all = [...templates, ...(await files.on(first(answers, '--node')))]
           const there = all.filter(({value}, at) => all.findIndex((other) => other.value === value) === at)
-          const others = (await catalogue()).filter(({value}) => !there.some((one) => one.value === value))
+          const others = (await catalogue()).filter(({value}) => !there.some((choice) => choice.value === value))
           for (const {value} of others) toDownload.add(value)
-          return [...there, ...others.map((one) => ({...one, text: `${one.text} (download)`}))]
+          return [...there, ...others.map((choice) => ({...choice, text: `${choice.text} (download)`}))]
         },
       },
       {key: '--download', follows: (answers) => (toDownload.has(first(answers, 'template') ?? '') ? ['yes'] : [])},
@@ -268,7 +268,7 @@ function sourceQuestions({catalogue, images, resources, type}: Surroundings, fil
 }
 
 /** Questions about user, keys and password: cloud-init for VMs, root for containers. */
-function accessQuestions({keys, resources, type}: Surroundings): readonly Question[] {
+function accessQuestions({keys, resources, type}: WizardContext): readonly Question[] {
   const isOffered = (answers: Answers): boolean =>
     type === 'lxc' || first(answers, '?source') === 'template' || first(answers, '?source') === 'image'
   const isWanted = (answers: Answers): boolean => type === 'lxc' || isYes(answers, '?cloud-init')
@@ -308,7 +308,7 @@ function accessQuestions({keys, resources, type}: Surroundings): readonly Questi
   ]
 }
 
-function storageChoices({resources, type}: Surroundings, node: string, isClone: boolean): Choice[] {
+function storageChoices({resources, type}: WizardContext, node: string, isClone: boolean): Choice[] {
   const there = resources.storages.filter((storage) => storage.node === node)
   const suitable = (storage: (typeof there)[number]): string | undefined =>
     !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `holds no ${guestNoun(type)} disks`
@@ -321,7 +321,7 @@ function storageChoices({resources, type}: Surroundings, node: string, isClone: 
         const nodes = resources.storages.filter((other) => other.storage === storage.storage).map((other) => other.node)
         return {
           value: storage.storage,
-          text: `${storage.storage.padEnd(widest(there.map((one) => one.storage)))}  ${formatSize(free)} free, ${storage.shared ? 'shared' : 'local'}`,
+          text: `${storage.storage.padEnd(widest(there.map((entry) => entry.storage)))}  ${formatSize(free)} free, ${storage.shared ? 'shared' : 'local'}`,
           details: `${storage.type ?? 'unknown type'} on ${nodes.join(', ')}`,
           obstacle: suitable(storage),
         }

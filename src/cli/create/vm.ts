@@ -39,21 +39,23 @@ export function mergeVmOptions(typed: VmOptions, file: VmOptions): VmOptions {
  * Builds the request.
  * @returns a `usage` failure that names the flag
  */
-export function vmRequest(ask: VmOptions, around: VmInputEnvironment): Result<VmCreateRequest, Failure> {
-  return guestRequest('qemu', ask, around).andThen((request) =>
-    Result.combine([sourceOf(ask, around.machineClass), hardwareOf(ask, around.options)]).map(([source, hardware]) => ({
-      ...request,
-      source,
-      hardware,
-      cloudInit: {...defined(ask.cloudInit ?? {}), ...around.cloudInit},
-    })),
+export function vmRequest(ask: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
+  return guestRequest('qemu', ask, environment).andThen((request) =>
+    Result.combine([sourceOf(ask, environment.machineClass), hardwareOf(ask, environment.options)]).map(
+      ([source, hardware]) => ({
+        ...request,
+        source,
+        hardware,
+        cloudInit: {...defined(ask.cloudInit ?? {}), ...environment.cloudInit},
+      }),
+    ),
   )
 }
 
 /** The only source on the command line or in the file, or else that of the machine class. */
 function sourceOf(ask: VmOptions, machineClass: MachineClass | undefined): Result<VmSourceRequest, Failure> {
   const {checksum, empty, image, imageStorage, iso, linked = false, template} = ask
-  const given = [template, iso, image, empty === true ? '' : undefined].filter((one) => one !== undefined)
+  const given = [template, iso, image, empty === true ? '' : undefined].filter((source) => source !== undefined)
   if (given.length > 1) {
     const words = [template === undefined ? [] : 'TEMPLATE', iso === undefined ? [] : '--iso']
     const both = [...words, image === undefined ? [] : '--image', empty === true ? '--empty' : []].flat()

@@ -37,7 +37,7 @@ export function findingsText(findings: readonly Finding[], {most, width = Infini
     count > most ? [`${INDENT}${count - most} more: homelab doctor --check ${check}`] : [],
   )
   const summary = SEVERITIES.flatMap((severity) => {
-    const count = findings.filter((one) => one.severity === severity).length
+    const count = findings.filter((finding) => finding.severity === severity).length
     return count === 0 ? [] : [`${count} ${severity}${count === 1 || severity === 'info' ? '' : 's'}`]
   })
   const incomplete = findings.some(({unchecked}) => unchecked) ? '; not everything could be checked' : ''
@@ -52,12 +52,12 @@ export async function paintSeverities(text: string): Promise<string> {
 
 /** Combines findings without a fix that have the same text, e.g. checks that lack a privilege. */
 function merged(findings: readonly Finding[]): Finding[] {
-  return findings.flatMap((one) => {
+  return findings.flatMap((finding) => {
     const same = findings.filter(
-      ({fix, message, severity}) => fix === undefined && severity === one.severity && message === one.message,
+      ({fix, message, severity}) => fix === undefined && severity === finding.severity && message === finding.message,
     )
-    if (one.fix !== undefined) return [one]
-    return same[0] === one ? [{...one, subject: same.map(({subject}) => subject).join(', ')}] : []
+    if (finding.fix !== undefined) return [finding]
+    return same[0] === finding ? [{...finding, subject: same.map(({subject}) => subject).join(', ')}] : []
   })
 }
 

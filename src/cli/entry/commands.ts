@@ -153,7 +153,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
     const entries = await this.use(EntryService)
     const isRisky = mayAsk && (isApplied || (await this.unwrap(entries.canLockOut(kind, place, plan.preview))))
     const questions = [question, ...(isRisky && (isApplied || question === undefined) ? [riskOf(kind, place)] : [])]
-    const asked = questions.filter((one) => one !== undefined).join(' ')
+    const asked = questions.filter((entry) => entry !== undefined).join(' ')
     const make = async (guarded: typeof plan): Promise<object> => {
       const done = await carryOut(this, guarded, flags as ChangeFlags, {
         ...text,

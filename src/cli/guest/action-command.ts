@@ -188,10 +188,10 @@ export abstract class GuestActionCommand<
   ): Promise<void> {
     const [first] = plans
     if (first === undefined) return
-    const one = plans.length === 1
+    const isSingle = plans.length === 1
     const {name, vmid} = first.target
-    const what = one ? guestLabel(first.target) : `${plans.length} ${guestNoun(this.selectedType)}s`
-    await confirm(this, question(what), {}, one ? (name ?? String(vmid)) : String(plans.length))
+    const what = isSingle ? guestLabel(first.target) : `${plans.length} ${guestNoun(this.selectedType)}s`
+    await confirm(this, question(what), {}, isSingle ? (name ?? String(vmid)) : String(plans.length))
   }
 }
 

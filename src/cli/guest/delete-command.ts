@@ -45,7 +45,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     const {old, unknown} = await this.unwrap((await this.use(AgeService)).olderThan(guests, age, flags.selector ?? []))
     if (unknown.length > 0)
       await this.warning(
-        `not deleted, because their age is unknown: ${unknown.map((one) => guestLabel(one)).join(', ')}`,
+        `not deleted, because their age is unknown: ${unknown.map((guest) => guestLabel(guest)).join(', ')}`,
       )
     return old
   }

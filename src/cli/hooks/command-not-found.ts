@@ -155,7 +155,7 @@ class CommandTree {
       for (const name of [
         word,
         singular,
-        ...[word, singular, `${guestTopic(start)} ${singular}`].map((one) => TOPIC_WORDS.get(one)),
+        ...[word, singular, `${guestTopic(start)} ${singular}`].map((candidate) => TOPIC_WORDS.get(candidate)),
       ]) {
         if (name === undefined || name === '') continue
         const path = [...start, ...name.split(' ')]

@@ -21,7 +21,7 @@ export function nodeOf({node}: NodeArgument, pve: Pve): ResultAsync<string, Fail
         .repository(Inventory)
         .resources('node')
         .andThen(({nodes}) => {
-          const [only, ...others] = nodes.map((one) => one.node).sort(naturalOrder)
+          const [only, ...others] = nodes.map((entry) => entry.node).sort(naturalOrder)
           return only !== undefined && others.length === 0
             ? ok(only)
             : fail('usage', 'missing NODE', {hint: `Use one of: ${[only, ...others].join(', ')}`})

@@ -29,9 +29,9 @@ const columns: readonly Column<Row>[] = [
 
 /** Eligible nodes with their scores, best first; then the others with the reason. */
 export function placementTable(ranked: readonly NodeCandidate[], rejected: readonly Rejection[]): string {
-  const scored = ranked.map((one): Row => ({
-    ...one,
-    points: Object.fromEntries((one.parts ?? []).map(({part, points}) => [part, points])),
+  const scored = ranked.map((candidate): Row => ({
+    ...candidate,
+    points: Object.fromEntries((candidate.parts ?? []).map(({part, points}) => [part, points])),
   }))
   const rows: Row[] = [...scored, ...rejected.map(({node, reason}) => ({node, why: reason}))]
   const unused = PARTS.filter((part) => scored.every(({points = {}}) => points[part] === undefined))

@@ -26,7 +26,7 @@ export function chartSvg(title: string, things: readonly Charted[]): string {
 
   const panels = labels.flatMap((label) => {
     const lines = things.map(({figures, history}) => {
-      const figure = figures.find((one) => one.label === label)
+      const figure = figures.find((candidate) => candidate.label === label)
       return {figure, points: history.map((point) => ({time: point.time, value: figure?.then(point)}))}
     })
     const max = scaleOf(

@@ -29,7 +29,7 @@ export function resultsOf<T extends object>(done: readonly TargetResult<T>[], re
 export function previewsOf<P extends object>(
   planned: readonly TargetResult<P>[],
 ): TargetResult<P & {readonly dryRun: true}>[] {
-  return planned.map((one) => (one.ok ? {...one, value: {dryRun: true, ...one.value}} : one))
+  return planned.map((outcome) => (outcome.ok ? {...outcome, value: {dryRun: true, ...outcome.value}} : outcome))
 }
 
 /** Prints the result for each target, and sets the exit code. @param more further fields of the JSON document */

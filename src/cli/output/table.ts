@@ -59,7 +59,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
 /** Returns the texts of a column as paragraphs, each once, with the names of its rows. */
 function footnotes<Row>(rows: readonly Row[], name: Column<Row>, column: Column<Row>): string {
   const names = new Map<string, string[]>()
-  for (const row of rows.filter((one) => fieldAt(one, column.key) !== undefined)) {
+  for (const row of rows.filter((candidate) => fieldAt(candidate, column.key) !== undefined)) {
     const text = cellText(row, column)
     names.set(text, [...(names.get(text) ?? []), cellText(row, name)])
   }
@@ -118,17 +118,18 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
     if (excess <= 0) return shown
     const id = shown.find(({column}) => column.isId === true)
     if (id !== undefined && id.width - excess >= SHORTEST_ID)
-      return shown.map((one) => (one === id ? {...one, width: one.width - excess} : one))
+      return shown.map((entry) => (entry === id ? {...entry, width: entry.width - excess} : entry))
     // Numbers are never shortened, because half a number would be wrong.
-    const shortened = id === undefined ? shorten(shown, excess, (one) => !one.right && !isEssential(one)) : undefined
+    const shortened =
+      id === undefined ? shorten(shown, excess, (entry) => !entry.right && !isEssential(entry)) : undefined
     if (shortened !== undefined) return shortened
     // The first column is never omitted, because it identifies the row.
     const victim =
       id === undefined || id === shown[0]
-        ? shown.findLast((one) => one !== id && !isEssential(one) && one.column.isText !== true)
+        ? shown.findLast((entry) => entry !== id && !isEssential(entry) && entry.column.isText !== true)
         : id
     if (!mayDrop || victim === undefined) return shown
-    shown = shown.filter((one) => one !== victim)
+    shown = shown.filter((entry) => entry !== victim)
   }
 }
 
@@ -140,8 +141,8 @@ function shorten<Row>(
 ): readonly Measured<Row>[] | undefined {
   const widths = columns.map(({width}) => width)
   for (let left = excess; left > 0; left -= 1) {
-    const spare = columns.map((one, i) =>
-      isAllowed(one) ? (widths[i] ?? 0) - (one.column.isText === true ? SHORTEST_TEXT : SHORTEST) : 0,
+    const spare = columns.map((entry, i) =>
+      isAllowed(entry) ? (widths[i] ?? 0) - (entry.column.isText === true ? SHORTEST_TEXT : SHORTEST) : 0,
     )
     const most = Math.max(...spare)
     if (most <= 0) return undefined

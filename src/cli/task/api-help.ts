@@ -6,8 +6,8 @@ import {describePath} from '../../repositories/api.js'
  */
 export async function apiHelp(method: string, path: string): Promise<string | undefined> {
   const methods = await describePath(path)
-  const wanted = methods.find((one) => one.method === method.toUpperCase())
-  const others = methods.filter((one) => one !== wanted).map((one) => one.method)
+  const wanted = methods.find((entry) => entry.method === method.toUpperCase())
+  const others = methods.filter((entry) => entry !== wanted).map((entry) => entry.method)
   if (methods.length === 0) return
   if (wanted === undefined) return `${path} has no ${method.toUpperCase()}, only ${others.join(', ')}`
   const width = Math.max(...wanted.parameters.map(({name}) => name.length))

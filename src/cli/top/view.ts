@@ -90,7 +90,7 @@ export function topLines(state: TopState, {columns, rows}: Screen, paint?: Paint
       .slice(0, -1)
   const head = [summary(state), '', ...table(byName(nodes, 'node'), NODES).map(indented), '']
   const fullest = storages
-    .filter(({node, shared, storage}) => !shared || storages.find((one) => one.storage === storage)?.node === node)
+    .filter(({node, shared, storage}) => !shared || storages.find((entry) => entry.storage === storage)?.node === node)
     .toSorted((a, b) => shareOf(b) - shareOf(a))
   const isShown = ({default: isUsual, key}: Column<BusyGuest>): boolean =>
     isUsual !== false || columns >= WIDE || (key === 'tags' && isFilteredByTag(state))

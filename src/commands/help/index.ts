@@ -11,7 +11,9 @@ export default class Help extends BaseCommand<{topic: string}> {
     const {args} = await this.parse(Help)
     const words = args.command ?? []
     const typed = words.join(':')
-    const id = [typed, `proxmox:${typed}`].find((one) => this.config.findCommand(one) ?? this.config.findTopic(one))
+    const id = [typed, `proxmox:${typed}`].find(
+      (candidate) => this.config.findCommand(candidate) ?? this.config.findTopic(candidate),
+    )
     // An unknown command fails with the same message and exit code as without `help`.
     if (typed !== '' && id === undefined) await this.config.runCommand(typed, this.argv)
     if (this.format !== 'json') {

@@ -185,7 +185,9 @@ function valuesIn(
 
   return toValue(document).map((value) => {
     if (value === null) return []
-    return several && Array.isArray(value) ? value.map((one, index) => ({at: [index], value: one})) : [{at: [], value}]
+    return several && Array.isArray(value)
+      ? value.map((item, index) => ({at: [index], value: item}))
+      : [{at: [], value}]
   })
 }
 

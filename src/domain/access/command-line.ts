@@ -27,7 +27,7 @@ export function parseCommandLine(typed: readonly string[], commands: readonly Kn
   for (const words of [line, ['proxmox', ...line]]) {
     for (let length = words.length; length > 0; length--) {
       const id = words.slice(0, length).join(':')
-      const known = commands.find(({aliases}) => aliases.includes(id)) ?? commands.find((one) => one.id === id)
+      const known = commands.find(({aliases}) => aliases.includes(id)) ?? commands.find((entry) => entry.id === id)
       if (known === undefined) continue
       const rest = words.slice(length)
       const own = rest.includes('--') ? rest.slice(0, rest.indexOf('--')) : rest

@@ -64,7 +64,7 @@ export function missingSettings(
   {options}: Pick<CommandLine, 'options'>,
   uses: readonly RecordedUse[],
 ): readonly string[] {
-  const isClear = uses.some((use) => use.options.length === 0 || use.options.some((one) => options.includes(one)))
+  const isClear = uses.some((use) => use.options.length === 0 || use.options.some((option) => options.includes(option)))
   const settings = new Set(uses.flatMap((use) => use.options.filter((option) => option.endsWith('='))))
   return isClear || settings.size < 2 ? [] : [...settings]
 }

@@ -22,7 +22,7 @@ export const grantRole = (path: string, role: string, grantee: Grantee): string 
 /** Commands that create a role with these privileges, and grant it on the paths where they are needed. */
 export function grantCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly string[] {
   const paths = needed.map(({path}) => path)
-  const privileges = byPath(needed.flatMap((one) => one.privileges.map((privilege) => `/ ${privilege}`)))
+  const privileges = byPath(needed.flatMap((need) => need.privileges.map((privilege) => `/ ${privilege}`)))
   return privileges.flatMap((all) => [
     createRole(role, all.privileges),
     ...(paths.includes('/') ? ['/'] : paths).map((path) => grantRole(path, role, grantee)),

@@ -72,7 +72,9 @@ export function diskControllers(
     const parts = parsePropertyString(String(config[key]), {defaultKey: 'host'})
     // Without a function, all functions of a device are meant.
     const ids = parts.get('host')?.split(';') ?? mappings.find(({id}) => id === parts.get('mapping'))?.paths ?? []
-    return ids.some((id) => controllers.some((one) => one.replace(/^0000:/, '').startsWith(id.replace(/^0000:/, ''))))
+    return ids.some((id) =>
+      controllers.some((controller) => controller.replace(/^0000:/, '').startsWith(id.replace(/^0000:/, ''))),
+    )
   })
 }
 

@@ -138,7 +138,7 @@ export function planRestore(
 export function parseStorageMap(texts: readonly string[]): Result<StorageMap, Failure> {
   const from = new Map<string, string>()
   let all: string | undefined
-  for (const text of texts.flatMap((one) => one.split(','))) {
+  for (const text of texts.flatMap((list) => list.split(','))) {
     const [source = '', target, ...rest] = text.trim().split(':')
     const bad = source === '' || target === '' || rest.length > 0
     if (bad || (target === undefined && all !== undefined) || from.has(source)) {
@@ -221,7 +221,7 @@ function vmDisks(disks: readonly DiskLine[], {mayMoveDisks, storage}: RestoreTar
     moves: Object.fromEntries(
       elsewhere.filter(({disk}) => disk.kind !== 'cloudinit').map(({disk, target}) => [disk.key, target]),
     ),
-    storages: [...needs].map(([one, bytes]): StorageNeed => ({storage: one, content: 'images', bytes})),
+    storages: [...needs].map(([id, bytes]): StorageNeed => ({storage: id, content: 'images', bytes})),
     leftOut: [],
     emptied: [],
     warnings: missing.map(({key, volume}) => `${key} (${volume}) is not in the backup and will not be restored`),
@@ -259,7 +259,7 @@ function containerDisks(
 
   return ok({
     parameters,
-    storages: [...needs].map(([one, bytes]): StorageNeed => ({storage: one, content: 'rootdir', bytes})),
+    storages: [...needs].map(([id, bytes]): StorageNeed => ({storage: id, content: 'rootdir', bytes})),
     leftOut,
     emptied,
     warnings: [
@@ -284,7 +284,7 @@ function nicsOf(
   const asBefore = keepNetwork && bridge === undefined
   // `unique` gives the NICs of a VM new addresses.
   const isUnchanged = asBefore && (kind !== 'copy' || type === 'qemu')
-  for (const key of Object.keys(values).filter((one) => /^net\d+$/.test(one) && options[one] === undefined)) {
+  for (const key of Object.keys(values).filter((name) => /^net\d+$/.test(name) && options[name] === undefined)) {
     const parts = new Map(parsePropertyString(values[key] ?? ''))
     const mapped = bridges?.get(parts.get('bridge') ?? '')
     if (isUnchanged) {

@@ -71,17 +71,17 @@ function decideGroup<T extends Retained>(
     const desired = keep[rule] ?? 0
     if (desired === 0) continue
     const covered = new Set(
-      newestFirst.flatMap((one) => (decided.get(one.item)?.mark === 'keep' ? [periodOf(rule, one)] : [])),
+      newestFirst.flatMap((backup) => (decided.get(backup.item)?.mark === 'keep' ? [periodOf(rule, backup)] : [])),
     )
     const chosen = new Set<string>()
-    for (const one of newestFirst) {
-      const period = periodOf(rule, one)
-      if (decided.has(one.item) || covered.has(period)) continue
-      if (chosen.has(period)) decided.set(one.item, {mark: 'remove'})
+    for (const backup of newestFirst) {
+      const period = periodOf(rule, backup)
+      if (decided.has(backup.item) || covered.has(period)) continue
+      if (chosen.has(period)) decided.set(backup.item, {mark: 'remove'})
       else if (chosen.size >= desired) break
       else {
         chosen.add(period)
-        decided.set(one.item, {mark: 'keep', rule})
+        decided.set(backup.item, {mark: 'keep', rule})
       }
     }
   }

@@ -41,9 +41,9 @@ export function resourceList({guests, nodes, storages}: ClusterResources): Clust
     }),
     ...[...nodes]
       .sort((a, b) => naturalOrder(a.node, b.node))
-      .map((one) => {
-        const {node, status} = one
-        return known({id: `node/${node}`, type: 'node', name: node, node, status, ...figuresOf(one)})
+      .map((entry) => {
+        const {node, status} = entry
+        return known({id: `node/${node}`, type: 'node', name: node, node, status, ...figuresOf(entry)})
       }),
     ...[...storages]
       .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node))

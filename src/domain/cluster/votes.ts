@@ -32,9 +32,11 @@ export function keepsQuorum(
   votes: ReadonlyMap<string, number>,
   device?: QuorumDevice,
 ): {readonly keeps: boolean; readonly left: number; readonly all: number} {
-  const sum = (some: readonly ClusterMember[]) => some.reduce((total, one) => total + (votes.get(one.node) ?? 1), 0)
+  const sum = (some: readonly ClusterMember[]) =>
+    some.reduce((total, member) => total + (votes.get(member.node) ?? 1), 0)
   const all = sum(members) + (device?.votes ?? 0)
   const left =
-    sum(members.filter((one) => one.online && one.node !== node)) + (device?.connected === true ? device.votes : 0)
+    sum(members.filter((member) => member.online && member.node !== node)) +
+    (device?.connected === true ? device.votes : 0)
   return {keeps: left * 2 > all, left, all}
 }

@@ -71,7 +71,7 @@ function aboutManner({config, linked, snapshot, source, storage}: CloneQuestion)
 
 function aboutSource({config, source}: CloneQuestion, {nodes}: ClusterResources): Failure | undefined {
   const label = guestLabel(source)
-  const node = nodes.find((one) => one.node === source.node)
+  const node = nodes.find((entry) => entry.node === source.node)
   if (node?.status === 'offline') {
     return failure('node-offline', `${label} is on ${source.node}, which is offline`, {
       hint: 'To list the nodes: homelab proxmox node list',
@@ -104,7 +104,7 @@ function aboutSource({config, source}: CloneQuestion, {nodes}: ClusterResources)
 function aboutPlace(question: CloneQuestion, {nodes, storages}: ClusterResources): Failure | undefined {
   const {config, source, storage, target = source.node} = question
   const label = guestLabel(source)
-  const node = nodes.find((one) => one.node === target)
+  const node = nodes.find((entry) => entry.node === target)
   if (node === undefined) return nodeNotFound(target, nodes)
   if (node.status !== 'online') {
     return failure('node-offline', `node ${target} is ${node.status}`, {
@@ -113,13 +113,13 @@ function aboutPlace(question: CloneQuestion, {nodes, storages}: ClusterResources
     })
   }
 
-  const seen = (on: string, name: string) => storages.find((one) => one.node === on && one.storage === name)
+  const seen = (on: string, name: string) => storages.find((entry) => entry.node === on && entry.storage === name)
   const away = target !== source.node
   if (storage !== undefined) {
     for (const on of new Set([source.node, target])) {
       const there = seen(on, storage)
-      const able = storages.filter((one) => one.node === on && one.available && holdsDisksOf(one, source.type))
-      const hint = `Storages on ${on}: ${able.map((one) => one.storage).join(', ') || 'none'}`
+      const able = storages.filter((entry) => entry.node === on && entry.available && holdsDisksOf(entry, source.type))
+      const hint = `Storages on ${on}: ${able.map((entry) => entry.storage).join(', ') || 'none'}`
       if (there === undefined) {
         return refused('storage-not-on-node', `storage ${storage} is not on node ${on}`, {
           hint,

@@ -58,7 +58,7 @@ function netsOf({creation, setup}: Disks): NetSpec[] {
   const silent = !net.has('ip') && !net.has('ip6')
   const all = nets.length > 0 ? nets : [new Map([...net, ...(silent ? [['ip', 'dhcp'] as const] : [])])]
   const bridge = creation.bridge ?? DEFAULT_BRIDGE
-  return all.map((one, index) => new Map([['name', `eth${index}`], ['bridge', bridge], ...one]))
+  return all.map((nic, index) => new Map([['name', `eth${index}`], ['bridge', bridge], ...nic]))
 }
 
 /** The bridges of the container's NICs. */

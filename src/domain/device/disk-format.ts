@@ -23,7 +23,7 @@ export function withDiskFormats<T>(
   return Object.fromEntries(
     Object.entries(options).map(([key, value]) => {
       const storage = HAS_FORMAT.test(key) && typeof value === 'string' ? NEW_DISK.exec(value)?.[1] : undefined
-      const format = usualFormat(storages.find((one) => one.storage === storage)?.type)
+      const format = usualFormat(storages.find((entry) => entry.storage === storage)?.type)
       return [key, format === undefined || /,format=/.test(String(value)) ? value : `${String(value)},format=${format}`]
     }),
   )

@@ -105,7 +105,7 @@ export function diskAt(type: GuestType, settings: GuestSettings, key: string): G
 export function requireDisk(guest: Guest, settings: GuestSettings, key: string): Result<GuestDisk, Failure> {
   const disk = diskAt(guest.type, settings, key)
   if (disk !== undefined) return ok(disk)
-  const keys = disksOf(guest.type, settings).map((one) => one.key)
+  const keys = disksOf(guest.type, settings).map((disk) => disk.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no disk "${key}"`, {
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}It has: ${keys.join(', ') || 'none'}`,

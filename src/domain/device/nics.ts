@@ -105,7 +105,7 @@ export function nicAt(type: GuestType, settings: GuestSettings, key: string): Gu
 export function requireNic(guest: Guest, settings: GuestSettings, key: string): Result<GuestNic, Failure> {
   const nic = nicAt(guest.type, settings, key)
   if (nic !== undefined) return ok(nic)
-  const keys = nicsOf(guest.type, settings).map((one) => one.key)
+  const keys = nicsOf(guest.type, settings).map((nic) => nic.key)
   const near = closest(key, keys)
   return fail('not-found', `${guestLabel(guest)} has no NIC "${key}"`, {
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}It has: ${keys.join(', ') || 'none'}`,

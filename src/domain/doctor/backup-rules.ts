@@ -116,7 +116,7 @@ export function replicationFindings(
 ): Diagnosis[] {
   return runs.flatMap(({error, failures, id, node, syncedAt, target, vmid}): Diagnosis[] => {
     if (failures === 0 && error === undefined) return []
-    const guest = guests.find((one) => one.vmid === vmid)
+    const guest = guests.find((candidate) => candidate.vmid === vmid)
     const age = syncedAt === undefined ? 'never copied' : `last copied ${formatDuration((nowMs - syncedAt) / 1000)} ago`
     return [
       {
@@ -180,7 +180,8 @@ function isComplete(places: readonly StorageOnNode[], node: string): boolean {
     (place) =>
       (!place.shared && place.node !== node) ||
       places.some(
-        (one) => one.storage === place.storage && one.volumes !== undefined && (one.shared || one.node === node),
+        (entry) =>
+          entry.storage === place.storage && entry.volumes !== undefined && (entry.shared || entry.node === node),
       ),
   )
 }
@@ -191,6 +192,6 @@ function bestStorage(places: readonly StorageOnNode[], nodes: ReadonlySet<string
   const rank = ({shared, type}: StorageOnNode) => (type === 'pbs' ? 2 : shared ? 1 : 0)
   const free = ({totalBytes = 0, usedBytes = 0}: StorageOnNode) => totalBytes - usedBytes
   return able
-    .filter(({storage}) => able.filter((one) => one.storage === storage).length === nodes.size)
+    .filter(({storage}) => able.filter((entry) => entry.storage === storage).length === nodes.size)
     .sort((a, b) => rank(b) - rank(a) || free(b) - free(a))[0]?.storage
 }

@@ -100,7 +100,7 @@ export function haFindings(
     .filter(({state}) => state === 'error' || state === 'fence' || state === 'recovery')
     .map(({id, node, state}): Diagnosis => {
       const [vmid] = readHaResources(id)
-      const guest = guests.find((one) => one.vmid === vmid)
+      const guest = guests.find((candidate) => candidate.vmid === vmid)
       return {
         severity: 'error',
         // Some minutes after a node has failed, the names of its guests are unknown.
@@ -154,7 +154,7 @@ export function unusedDiskFindings(
   guests: readonly Guest[],
   storages: readonly StorageOnNode[],
 ): Diagnosis[] {
-  const sizes = new Map(storages.flatMap(({volumes = []}) => volumes.map((one) => [one.volume, one.sizeBytes])))
+  const sizes = new Map(storages.flatMap(({volumes = []}) => volumes.map((entry) => [entry.volume, entry.sizeBytes])))
   return configs.flatMap(({config, guest}) =>
     Object.entries(config)
       .filter(([key]) => /^unused\d+$/.test(key))

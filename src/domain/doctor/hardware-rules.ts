@@ -39,7 +39,7 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
       },
       isHot && {...about, severity: 'warning', message: 'disk is too hot', evidence: `${evidence}, ${celsius} °C`},
     ]
-    return found.filter((one) => one !== false)
+    return found.filter((finding) => finding !== false)
   })
 }
 

@@ -140,7 +140,7 @@ function restartOfChrony(node: string): string {
 export function serviceFindings(nodes: readonly NodeServices[], standalone: boolean): Diagnosis[] {
   return nodes.flatMap(({node, services}) =>
     services
-      .filter((one) => isDown(one, standalone))
+      .filter((unit) => isDown(unit, standalone))
       .map(({description, service, state}) => ({
         severity: /^(?:pve|corosync)/.test(service) ? 'error' : 'warning',
         subject: node,
@@ -194,7 +194,7 @@ export function updateFindings(all: readonly NodeSources[]): Diagnosis[] {
   // Nodes that need the same steps share one finding.
   const groups = new Map(refused.map(({steps}) => [steps.join('\n'), steps]))
   return [...groups].map(([key, steps]) => {
-    const nodes = refused.filter((one) => one.steps.join('\n') === key).map(({node}) => node)
+    const nodes = refused.filter((entry) => entry.steps.join('\n') === key).map(({node}) => node)
     const line = (node: string) =>
       steps.map((step) => `homelab proxmox api ${step.replace('PATH', `/nodes/${node}/apt/repositories`)}`).join(' && ')
     return {

@@ -35,7 +35,7 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
       some: readonly StorageOnNode[],
       about: Pick<Diagnosis, 'fix' | 'message' | 'severity' | 'unchecked'>,
     ) => {
-      const [reason] = some.flatMap((one) => one.reason ?? [])
+      const [reason] = some.flatMap((entry) => entry.reason ?? [])
       const on = some.map(({node}) => node).join(', ')
       return some.length === 0
         ? []
@@ -71,7 +71,9 @@ const FULL = 0.97
 export function fullStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
   return storages
     .filter(({totalBytes}) => totalBytes !== undefined)
-    .filter((one, index, known) => !one.shared || known.findIndex(({storage}) => storage === one.storage) === index)
+    .filter(
+      (entry, index, known) => !entry.shared || known.findIndex(({storage}) => storage === entry.storage) === index,
+    )
     .flatMap(({node, shared, storage, totalBytes = 0, usedBytes = 0}): Diagnosis[] => {
       const share = totalBytes === 0 ? 0 : usedBytes / totalBytes
       if (share < ALMOST_FULL) return []

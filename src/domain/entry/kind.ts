@@ -166,8 +166,8 @@ function readField(value: unknown, type: FieldType): unknown {
     case 'texts':
       // Some values are sent as text, but returned as an object.
       if (Array.isArray(value))
-        return value.map((one) =>
-          typeof one === 'object' && one !== null ? formatPropertyString(Object.entries(one)) : String(one),
+        return value.map((item) =>
+          typeof item === 'object' && item !== null ? formatPropertyString(Object.entries(item)) : String(item),
         )
       return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : value === undefined ? undefined : []
     case 'number':

@@ -28,9 +28,9 @@ export function appliancesCalled<A extends {readonly file: string}>(
   const files = available.filter(({file}) => file === desired || withoutExtension(file) === desired)
   if (files.length > 0) return ok(files)
   const named = available.map((appliance) => ({appliance, ...applianceName(appliance.file)}))
-  const exact = named.filter((one) => one.package === desired)
-  const found = exact.length > 0 ? exact : named.filter((one) => one.package.startsWith(`${desired}-`))
-  const packages = [...new Set(found.map((one) => one.package))].sort(naturalOrder)
+  const exact = named.filter((entry) => entry.package === desired)
+  const found = exact.length > 0 ? exact : named.filter((entry) => entry.package.startsWith(`${desired}-`))
+  const packages = [...new Set(found.map((entry) => entry.package))].sort(naturalOrder)
   if (packages.length > 1) {
     return fail('ambiguous-name', `"${desired}" matches ${packages.length} container templates`, {
       hint: `Choose one of them: ${packages.join(', ')}`,
@@ -39,11 +39,11 @@ export function appliancesCalled<A extends {readonly file: string}>(
   }
 
   const newest = found
-    .map((one) => one.version)
+    .map((entry) => entry.version)
     .sort(naturalOrder)
     .at(-1)
-  if (newest !== undefined) return ok(found.filter((one) => one.version === newest).map((one) => one.appliance))
-  const near = closest(desired, [...new Set(named.map((one) => one.package))])
+  if (newest !== undefined) return ok(found.filter((entry) => entry.version === newest).map((entry) => entry.appliance))
+  const near = closest(desired, [...new Set(named.map((entry) => entry.package))])
   return fail('not-found', `container template "${desired}" not found`, {
     ...(near !== undefined && {hint: `Did you mean "${near}"?`}),
     details: {template: desired},

@@ -53,7 +53,7 @@ export function lastRuns(
     const run = runs.get(only.job.id)
     if (run === undefined) runs.set(only.job.id, {startedAt, state, upids: [upid]})
     else if (Date.parse(run.startedAt) / 1000 - started < LATEST_START_SECONDS && !sameNode(run, upid)) {
-      const worst = WORST_FIRST.find((one) => one === state || one === run.state) ?? state
+      const worst = WORST_FIRST.find((candidate) => candidate === state || candidate === run.state) ?? state
       runs.set(only.job.id, {startedAt, state: worst, upids: [...run.upids, upid]})
     }
   }
@@ -64,5 +64,5 @@ export function lastRuns(
 /** A run has one task per node, so another task of the same node belongs to an earlier run. */
 function sameNode({upids}: JobRun, upid: string): boolean {
   const nodeOf = (text: string) => text.split(':')[1]
-  return upids.some((one) => nodeOf(one) === nodeOf(upid))
+  return upids.some((known) => nodeOf(known) === nodeOf(upid))
 }

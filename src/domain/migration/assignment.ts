@@ -175,7 +175,7 @@ class Search {
     }
 
     const {nodes, unit} = tightest as {unit: MoveUnit; nodes: readonly number[]}
-    const others = rest.filter((one) => one !== unit)
+    const others = rest.filter((other) => other !== unit)
     for (const node of [...nodes].sort((a, b) => board.room(a) - board.room(b) || a - b)) {
       board.arrive(unit, node)
       this.#places.set(unit, node)

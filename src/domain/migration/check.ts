@@ -52,7 +52,7 @@ export function memoryObstacle(
   {memoryCeiling}: PlacementPolicy,
 ): string | undefined {
   if (bytes === 0) return undefined
-  const there = nodes.find((one) => one.node === node)
+  const there = nodes.find((entry) => entry.node === node)
   if (there?.memoryBytes === undefined || there.memoryUsedBytes === undefined) return `the memory of ${node} is unknown`
   const left = there.memoryBytes * memoryCeiling - memoryLoad(there, guests) - coming
   return left >= bytes

@@ -60,7 +60,9 @@ export function leavesByHa({ha, ...guest}: Pick<PlacementGuest, 'ha' | 'status' 
 export function withMaintenance(facts: PlacementFacts, node: string, on: boolean): PlacementFacts {
   return {
     ...facts,
-    nodes: facts.nodes.map((one) => (one.node === node ? {...one, haState: on ? 'maintenance' : 'online'} : one)),
+    nodes: facts.nodes.map((entry) =>
+      entry.node === node ? {...entry, haState: on ? 'maintenance' : 'online'} : entry,
+    ),
   }
 }
 
@@ -110,7 +112,7 @@ export function planDrain(
     open.every(({action, vmid}) => action === 'shutdown' || (action === 'ha') === byHa.has(vmid)) &&
     fresh.moves.every(({manner: how, vmid}) => how !== 'offline' || covered.has(vmid)) &&
     here.every(
-      ({vmid}) => covered.has(vmid) || (whenBlocked === 'leave' && fresh.blocked.some((one) => one.vmid === vmid)),
+      ({vmid}) => covered.has(vmid) || (whenBlocked === 'leave' && fresh.blocked.some((guest) => guest.vmid === vmid)),
     ) &&
     planObstacles({...facts, guests}, node, moves, policy).length === 0
   const arrived = moves.filter((step) => guests.some(({node: at, vmid}) => vmid === step.vmid && at !== node))

@@ -43,7 +43,7 @@ export function explainGuest(
       ...(memory !== undefined && {
         freeMemoryAfterBytes: memory - board.load(number) - (here ? 0 : unit.memoryBytes),
       }),
-      guestCount: facts.guests.filter((one) => one.node === node && !one.template).length,
+      guestCount: facts.guests.filter((guest) => guest.node === node && !guest.template).length,
       ...board.score(unit, number),
     })
   }

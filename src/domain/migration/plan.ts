@@ -115,7 +115,7 @@ export function planMoves(facts: PlacementFacts, options: MoveOptions): MovePlan
   const assigned = assignUnits(board, units, budget)
   const before = board.nodes.map((_, node) => board.load(node))
   const moves: PlannedMove[] = []
-  for (const unit of units.filter((one) => assigned.places.has(one)).sort(largestFirst)) {
+  for (const unit of units.filter((candidate) => assigned.places.has(candidate)).sort(largestFirst)) {
     const node = assigned.places.get(unit) ?? 0
     const score = board.score(unit, node)
     board.arrive(unit, node)

@@ -69,28 +69,28 @@ export function planReturn(
     const home = homes.get(vmid)
     if (guest === undefined || home === undefined || guest.node === home || seen.has(vmid)) continue
     const group = groupOf(guest, facts)
-    const guests = group.filter((one) => one.node !== home && homes.get(one.vmid) === home)
-    const ahead = group.find((one) => (going.get(one.vmid) ?? home) !== home)
-    for (const one of guests) seen.add(one.vmid)
+    const guests = group.filter((member) => member.node !== home && homes.get(member.vmid) === home)
+    const ahead = group.find((member) => (going.get(member.vmid) ?? home) !== home)
+    for (const member of guests) seen.add(member.vmid)
     if (ahead !== undefined) {
       const why = `HA keeps it together with ${guestLabel(ahead)}, which moves to ${going.get(ahead.vmid)}`
-      blocked.push(...guests.map((one) => blockedGuest(one, why)))
+      blocked.push(...guests.map((member) => blockedGuest(member, why)))
       continue
     }
 
-    const stays = group.filter((one) => !guests.includes(one))
+    const stays = group.filter((member) => !guests.includes(member))
     const unit = board.unit(guests, stays)
     const node = board.numberOf(home)
     const anchor = board.anchor(unit) ?? (node < 0 ? `node ${home} no longer exists` : unit.out[node])
     if (anchor === undefined) {
       arrivals.push({unit, node})
-      for (const one of guests) going.set(one.vmid, home)
-    } else blocked.push(...guests.map((one) => blockedGuest(one, anchor)))
+      for (const member of guests) going.set(member.vmid, home)
+    } else blocked.push(...guests.map((member) => blockedGuest(member, anchor)))
   }
 
   const {peak, steps, stuck} = sequenceMoves(board, arrivals, budget)
   for (const {node, unit} of stuck) {
-    const [why] = rejections(board, unit).filter((one) => one.node === board.nodes[node])
+    const [why] = rejections(board, unit).filter((rejection) => rejection.node === board.nodes[node])
     blocked.push(
       ...unit.guests.map((guest) =>
         blockedGuest(guest, `${board.nodes[node]}: ${why?.reason ?? 'no possible order of moves'}`),

@@ -89,7 +89,7 @@ function longestOrder(board: ClusterCapacity, arrivals: readonly Arrival[], budg
       if (!board.fits(arrival.unit, arrival.node)) continue
       const undo = board.carry(arrival.unit, arrival.node)
       done.push(arrival)
-      const complete = descend(rest.filter((one) => one !== arrival))
+      const complete = descend(rest.filter((other) => other !== arrival))
       undo()
       if (complete) return true
       done.pop()

@@ -16,7 +16,7 @@ export interface ClusterNode extends Usage {
 }
 
 export function nodeNotFound(node: string, nodes: readonly {readonly node: string}[]): Failure {
-  const names = nodes.map((one) => one.node).sort(naturalOrder)
+  const names = nodes.map((entry) => entry.node).sort(naturalOrder)
   const near = closest(node, names)
   return failure('not-found', `node "${node}" not found`, {
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}Nodes: ${names.join(', ')}`,

@@ -246,7 +246,7 @@ export class ClusterCapacity {
     const memory = this.memoryOf(node)
     const here = this.#where.get(guest.vmid) === node
     const more = here ? 0 : unit.memoryBytes
-    const busy = here ? 0 : unit.guests.reduce((sum, one) => sum + (one.cpus ?? 0) * (one.cpuUsage ?? 0), 0)
+    const busy = here ? 0 : unit.guests.reduce((sum, guest) => sum + (guest.cpus ?? 0) * (guest.cpuUsage ?? 0), 0)
     const likes = this.#likes(guest)
     const preference = guest.ha === undefined ? undefined : haPreference(guest.vmid, name, this.index.facts.rules)
     return scoreOf({

@@ -104,7 +104,7 @@ export function fullAgain(
   bytes: number,
   {guests, nodes}: Pick<PlacementFacts, 'guests' | 'nodes'>,
 ): number {
-  const there = nodes.find((one) => one.node === node)
+  const there = nodes.find((entry) => entry.node === node)
   if (there?.memoryBytes === undefined) return 0
   const beyond = memoryLoad(there, guests) - memoryLoad({node}, guests)
   return Math.ceil(((bytes + beyond) / there.memoryBytes) * 1e6) / 1e6

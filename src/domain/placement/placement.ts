@@ -232,7 +232,7 @@ export function placementReason({candidates, rejected}: Placement<NodeCandidate>
     return `fewest guests ${among} (their memory is not visible to this user)`
   const decisive = decisivePart(best, second)
   if (decisive !== undefined && decisive !== 'memory') return `${WHY[decisive]} ${among}`
-  if (decisive === 'memory' && candidates.some((one) => memoryRank(one) > memoryRank(best)))
+  if (decisive === 'memory' && candidates.some((other) => memoryRank(other) > memoryRank(best)))
     return `largest share of memory free ${among}`
   if (best.freeMemoryAfterBytes !== second.freeMemoryAfterBytes) return `most free memory ${among}`
   if (best.guestCount !== second.guestCount) return `most free memory and fewest guests ${among}`
@@ -248,7 +248,7 @@ const WHY = {
 
 /** The part of the score that distinguishes the two best nodes; undefined if both have the same score. */
 function decisivePart(best: NodeCandidate, second: NodeCandidate): ScorePart['part'] | undefined {
-  const points = ({parts = []}: NodeCandidate) => new Map(parts.map((one) => [one.part, one.points]))
+  const points = ({parts = []}: NodeCandidate) => new Map(parts.map((entry) => [entry.part, entry.points]))
   const others = points(second)
   let decisive: {part: ScorePart['part']; lead: number} | undefined
   for (const [part, own] of points(best)) {

@@ -19,16 +19,16 @@ export function withPlanned(
 ): ClusterResources {
   return {
     ...resources,
-    nodes: resources.nodes.map((one) =>
-      one.node === node && one.memoryUsedBytes !== undefined
-        ? {...one, memoryUsedBytes: one.memoryUsedBytes + memoryBytes}
-        : one,
+    nodes: resources.nodes.map((entry) =>
+      entry.node === node && entry.memoryUsedBytes !== undefined
+        ? {...entry, memoryUsedBytes: entry.memoryUsedBytes + memoryBytes}
+        : entry,
     ),
-    storages: resources.storages.map((one) => {
-      const needs = one.node === node || one.shared ? storages.filter(({storage}) => storage === one.storage) : []
+    storages: resources.storages.map((entry) => {
+      const needs = entry.node === node || entry.shared ? storages.filter(({storage}) => storage === entry.storage) : []
       return needs.length === 0
-        ? one
-        : {...one, promisedBytes: needs.reduce((sum, {bytes = 0}) => sum + bytes, one.promisedBytes ?? 0)}
+        ? entry
+        : {...entry, promisedBytes: needs.reduce((sum, {bytes = 0}) => sum + bytes, entry.promisedBytes ?? 0)}
     }),
     guests: [
       ...resources.guests,
@@ -49,6 +49,6 @@ export function withPlanned(
 /** Space that guests planned earlier will use on a node's storages. */
 export function promisedOn(node: string, {storages}: Pick<ClusterResources, 'storages'>): RoomNeed[] {
   return storages
-    .filter((one) => one.node === node && one.promisedBytes !== undefined)
+    .filter((entry) => entry.node === node && entry.promisedBytes !== undefined)
     .map(({promisedBytes = 0, storage}) => ({storage, bytes: promisedBytes}))
 }

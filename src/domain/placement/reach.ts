@@ -42,7 +42,7 @@ export class PlaceIndex {
 
   constructor(readonly facts: PlacementFacts) {
     this.#nodes = new Map(facts.nodes.map((node) => [node.node, node]))
-    this.#storages = new Map(facts.storages.map((one) => [`${one.node}/${one.storage}`, one]))
+    this.#storages = new Map(facts.storages.map((entry) => [`${entry.node}/${entry.storage}`, entry]))
     this.#shared = new Set(facts.storages.filter(({shared}) => shared).map(({storage}) => storage))
   }
 
@@ -177,6 +177,6 @@ function lackOf(
 
   const bridge = bridges === undefined ? undefined : needs.bridges.find((name) => !bridges.has(name))
   if (bridge !== undefined) return `bridge ${bridge} not found`
-  const device = mappings === undefined ? undefined : needs.devices.find((one) => !mappings.has(mappingId(one)))
+  const device = mappings === undefined ? undefined : needs.devices.find((needed) => !mappings.has(mappingId(needed)))
   return device === undefined ? undefined : `no mapped device for ${device.key} (${mappingId(device)})`
 }

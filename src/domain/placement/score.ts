@@ -76,5 +76,5 @@ export function readable(value: number): number {
 }
 
 export function readableParts(parts: readonly ScorePart[]): ScorePart[] {
-  return parts.map((one) => ({...one, value: readable(one.value), points: readable(one.points)}))
+  return parts.map((entry) => ({...entry, value: readable(entry.value), points: readable(entry.points)}))
 }

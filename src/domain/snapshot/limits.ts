@@ -138,7 +138,7 @@ export function memoryStorage(
   let shared: string | undefined
   let local: string | undefined
   for (const {storage} of disksInSnapshot('qemu', config)) {
-    const state = storages.find((one) => one.storage === storage)
+    const state = storages.find((entry) => entry.storage === storage)
     if (state === undefined) continue
     const isFile = DIRECTORIES.has(state.type) || state.type === 'btrfs'
     if (state.shared) shared = shared === undefined || isFile ? state.storage : shared

@@ -7,22 +7,22 @@ import type {NodeStorage} from './storage.js'
  * @param all the storages of the cluster, with an entry for each node
  */
 export function describeStorage(
-  one: NodeStorage,
+  entry: NodeStorage,
   all: readonly NodeStorage[],
   {content = false}: {readonly content?: boolean} = {},
 ): string {
   const facts = [
-    one.totalBytes === undefined || one.usedBytes === undefined
+    entry.totalBytes === undefined || entry.usedBytes === undefined
       ? undefined
-      : `${formatSize(Math.max(0, one.totalBytes - one.usedBytes))} free`,
-    whereabouts(one, all),
-    content ? one.content.join(' ') : undefined,
+      : `${formatSize(Math.max(0, entry.totalBytes - entry.usedBytes))} free`,
+    whereabouts(entry, all),
+    content ? entry.content.join(' ') : undefined,
   ].filter((fact) => fact !== undefined && fact !== '')
-  return `${one.storage} (${facts.join(', ')})`
+  return `${entry.storage} (${facts.join(', ')})`
 }
 
-function whereabouts(one: NodeStorage, all: readonly NodeStorage[]): string {
-  if (!one.shared) return `local to ${one.node}`
-  const same = new Set([one.node, ...all.filter(({storage}) => storage === one.storage).map(({node}) => node)])
+function whereabouts(entry: NodeStorage, all: readonly NodeStorage[]): string {
+  if (!entry.shared) return `local to ${entry.node}`
+  const same = new Set([entry.node, ...all.filter(({storage}) => storage === entry.storage).map(({node}) => node)])
   return same.size === 1 ? 'shared' : `shared by ${[...same].sort(naturalOrder).join(', ')}`
 }

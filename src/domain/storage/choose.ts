@@ -16,7 +16,7 @@ export function defaultStorage(
   storages: readonly NodeStorage[],
   flag: string,
 ): Result<string, Failure> {
-  const able = storages.filter((one) => one.node === node && one.available && holdsDisksOf(one, type))
+  const able = storages.filter((entry) => entry.node === node && entry.available && holdsDisksOf(entry, type))
   const [only, another] = able
   if (only !== undefined && another === undefined) return ok(only.storage)
   const what = `disks of a ${guestNoun(type)}`
@@ -27,10 +27,14 @@ export function defaultStorage(
     })
   }
 
-  return fail('usage', `${node} has more than one storage for ${what}: ${able.map((one) => one.storage).join(', ')}`, {
-    hint: `Choose one with ${flag}, or set it as a default in the configuration: ${able.map((one) => describeStorage(one, storages)).join(', ')}`,
-    details: {node, storages: able.map((one) => one.storage)},
-  })
+  return fail(
+    'usage',
+    `${node} has more than one storage for ${what}: ${able.map((entry) => entry.storage).join(', ')}`,
+    {
+      hint: `Choose one with ${flag}, or set it as a default in the configuration: ${able.map((entry) => describeStorage(entry, storages)).join(', ')}`,
+      details: {node, storages: able.map((entry) => entry.storage)},
+    },
+  )
 }
 
 /** Where the name of a storage comes from. */
@@ -42,7 +46,7 @@ export function unknownStorage(
   storages: readonly Pick<NodeStorage, 'storage'>[],
   by: StorageNamedBy = 'request',
 ): Failure | undefined {
-  const names = [...new Set(storages.map((one) => one.storage))].sort(naturalOrder)
+  const names = [...new Set(storages.map((entry) => entry.storage))].sort(naturalOrder)
   if (names.includes(storage)) return undefined
   const why = `storage "${storage}" not found, disabled or not accessible`
   const remedy =

@@ -13,7 +13,7 @@ const MARKS: readonly {readonly encoding: string; readonly mark: readonly number
  * @param source for the message, which never contains the text
  */
 export function decodeText(bytes: Uint8Array, source: string): Result<string, Failure> {
-  const {encoding, mark} = MARKS.find((one) => one.mark.every((byte, at) => bytes[at] === byte)) ?? {
+  const {encoding, mark} = MARKS.find((candidate) => candidate.mark.every((byte, at) => bytes[at] === byte)) ?? {
     encoding: 'utf-8',
     mark: [],
   }

@@ -80,7 +80,7 @@ export function localVolumes(
   return volumes
 }
 
-interface Circumstances {
+interface MigrationContext {
   readonly reference: LocalVolume['reference']
   readonly live: boolean
   readonly withLocalDisks: boolean
@@ -93,7 +93,7 @@ function obstacle(
   guest: GuestRecord,
   file: string,
   volume: VolumeRecord | undefined,
-  {reference, live, withLocalDisks, hasSnapshots, vmid}: Circumstances,
+  {reference, live, withLocalDisks, hasSnapshots, vmid}: MigrationContext,
 ): string | undefined {
   const drive = drivesOf(guest.config).find(([, {file: other}]) => other === file)?.[1]
   if (drive && isPlainCdrom(drive)) return 'local cdrom image'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {creationQuestions, savedDefaults} from '../../../src/cli/create/questions.js'
-import type {Surroundings} from '../../../src/cli/create/surroundings.js'
+import type {WizardContext} from '../../../src/cli/create/wizard-context.js'
 import type {Answers, Choice, Question} from '../../../src/cli/terminal/questions.js'
 import type {Guest} from '../../../src/domain/guest.js'
 
@@ -36,7 +36,7 @@ const template: Guest = {
   memoryBytes: GIB,
   diskBytes: 5 * GIB,
 }
-const around = (more: Partial<Surroundings> = {}): Surroundings => ({
+const around = (more: Partial<WizardContext> = {}): WizardContext => ({
   type: 'qemu',
   resources: {
     nodes: [node('pve2', 4), node('pve1', 20), node('pve3', 0, 'offline')],

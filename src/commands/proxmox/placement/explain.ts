@@ -97,7 +97,9 @@ A node's placement score combines five weighted factors:
     const spec = {file, node, type: type === 'vm' ? ('qemu' as const) : type, ceilingPercent: flags['memory-ceiling']}
     const plans = await this.unwrap(planOfSpec(spec, await this.settings(), input, await this.pve()))
     const placements = plans.map(({name, placement}): SpecPlacement => ({name, ...placement}))
-    return this.present<Outcome, never>(placements, {text: placements.map((one) => specText(one)).join('\n\n')})
+    return this.present<Outcome, never>(placements, {
+      text: placements.map((placement) => specText(placement)).join('\n\n'),
+    })
   }
 }
 

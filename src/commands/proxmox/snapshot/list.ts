@@ -43,13 +43,13 @@ Table, JSON and CSV output have one row per snapshot, plus a row named "current"
     const shown = read
       .flatMap((result) => (result.ok ? [result.value] : []))
       .filter(({set}) => !everywhere || set.snapshots.length > 0)
-    const rows = shown.flatMap((one) => snapshotRows(one)).filter(({current}) => !current || this.format !== 'name')
+    const rows = shown.flatMap((guest) => snapshotRows(guest)).filter(({current}) => !current || this.format !== 'name')
     const ascii = isAsciiOnly(this.runtime.env)
     return this.present<SnapshotRow[], SnapshotRow>(rows, {
       columns: snapshotColumns,
       empty: 'no snapshots found',
       ...(flags.columns === undefined &&
-        flags.sort === undefined && {text: shown.map((one) => snapshotTree(one, ascii)).join('\n\n')}),
+        flags.sort === undefined && {text: shown.map((guest) => snapshotTree(guest, ascii)).join('\n\n')}),
     })
   }
 }

@@ -54,7 +54,7 @@ ${NOTIFY_HELP}`
       },
       {parallel: upids.length, failFast: flags['fail-fast'], signal: this.signal},
     )
-    const over = enough.signal.aborted && !this.signal.aborted ? done.filter((one) => !isGivenUp(one)) : done
+    const over = enough.signal.aborted && !this.signal.aborted ? done.filter((outcome) => !isGivenUp(outcome)) : done
     const command = flags['notify-cmd']
     if (command !== undefined && !this.signal.aborted) {
       const problem = await notify(this.runtime, command, over, this.signal)
@@ -72,7 +72,7 @@ ${NOTIFY_HELP}`
     const results = showResults(this, over, upids.length, {text}, {exitCode: exitCodeOfResults(over, over.length)})
     this.checkWarnings(
       flags,
-      over.flatMap((one) => (one.ok ? [one.value] : [])),
+      over.flatMap((outcome) => (outcome.ok ? [outcome.value] : [])),
       results,
     )
     return results

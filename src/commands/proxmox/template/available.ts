@@ -47,9 +47,9 @@ On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI reg
     const offered = await this.unwrap(service.catalogue(node))
     return ok(
       offered.filter(
-        (one) =>
-          (section === undefined || one.section === section) &&
-          (word === undefined || one.name.toLowerCase().includes(word.toLowerCase())),
+        (appliance) =>
+          (section === undefined || appliance.section === section) &&
+          (word === undefined || appliance.name.toLowerCase().includes(word.toLowerCase())),
       ),
     )
   }

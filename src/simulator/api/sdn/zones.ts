@@ -91,7 +91,7 @@ export const sdnRoutes: Routes = {
 
 function nounRoutes({kind, id: idKey, check, checkUnused}: Noun): Record<string, Handler> {
   const path = `${PATH}/${kind}`
-  const one = `${path}/{${idKey}}`
+  const itemPath = `${path}/{${idKey}}`
   const values = (call: Call): PropertyRecord =>
     sdnValues(
       call.params,
@@ -114,7 +114,7 @@ function nounRoutes({kind, id: idKey, check, checkUnused}: Noun): Record<string,
         .map(([, value]) => value)
     },
 
-    [`GET ${one}`]: (call) => sdnObject(shownObjects(call.world, kind, idKey, viewOf(call)), call.required(idKey)),
+    [`GET ${itemPath}`]: (call) => sdnObject(shownObjects(call.world, kind, idKey, viewOf(call)), call.required(idKey)),
 
     [`POST ${path}`](call) {
       const id = call.required(idKey)
@@ -130,7 +130,7 @@ function nounRoutes({kind, id: idKey, check, checkUnused}: Noun): Record<string,
       })
     },
 
-    [`PUT ${one}`]: (call) =>
+    [`PUT ${itemPath}`]: (call) =>
       withSdnLock(call, `update sdn ${idKey} object failed`, () => {
         const id = call.required(idKey)
         const objects = sdnObjects(call.world, kind)
@@ -143,7 +143,7 @@ function nounRoutes({kind, id: idKey, check, checkUnused}: Noun): Record<string,
         call.world.store.of('sdn').put(`${kind}/${id}`, value)
       }),
 
-    [`DELETE ${one}`]: (call) =>
+    [`DELETE ${itemPath}`]: (call) =>
       withSdnLock(call, `delete sdn ${idKey} object failed`, () => {
         const id = call.required(idKey)
         sdnObject(sdnObjects(call.world, kind), id)

@@ -25,7 +25,7 @@ export interface FileChoice extends Choice {
 }
 
 /** Choices for the questions about a new guest. Lists that could not be read are empty. */
-export interface Surroundings {
+export interface WizardContext {
   readonly type: GuestType
   readonly resources: ClusterResources
   readonly settings: ContextSettings
@@ -41,12 +41,12 @@ export interface Surroundings {
   images(): Promise<readonly Choice[]>
 }
 
-export function surroundingsOf(
+export function loadWizardContext(
   type: GuestType,
   settings: ContextSettings,
   pve: Pve,
   environment: AppEnvironment,
-): ResultAsync<Surroundings, Failure> {
+): ResultAsync<WizardContext, Failure> {
   const folder = path.join(environment.home, '.ssh')
   const keys = fs.existsSync(folder) ? fs.readdirSync(folder).filter((file) => file.endsWith('.pub')) : []
   const content = type === 'qemu' ? 'iso' : 'vztmpl'
@@ -55,7 +55,7 @@ export function surroundingsOf(
     .nextId()
     .orElse(() => okAsync(undefined))
   return ResultAsync.combine([pve.repository(Inventory).resources(undefined, 'all'), next]).map(
-    ([resources, nextVmid]): Surroundings => ({
+    ([resources, nextVmid]): WizardContext => ({
       type,
       resources,
       nextVmid,

@@ -10,25 +10,25 @@ import {guard, sameOriginOnly, visitorOf} from './access/guard.js'
 import {PushAddresses} from './access/push.js'
 import {withoutSession} from './access/sessions.js'
 import {actionsFor, addActions, type Show} from './actions.js'
-import {BackupView} from './backup-view.js'
-import {Changes} from './changes.js'
-import {ClusterView} from './cluster-view.js'
-import {configurationText} from './configuration.js'
+import {BackupScans} from './data/backup-scans.js'
+import {Changes} from './data/changes.js'
+import {ClusterCache} from './data/cluster-cache.js'
+import {configurationText} from './data/configuration.js'
 import {EstimateView} from './estimate-view.js'
 import {SurvivalView} from './survival-view.js'
-import {Facts, RANGES, type Range} from './facts.js'
+import {Facts, RANGES, type Range} from './data/facts.js'
 import {addFiles, hasFiles} from './files.js'
 import {Metrics} from './metrics.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Site} from './site.js'
 import {ConfigurationPage} from './pages/configuration.js'
-import {FormKey} from './pages/form.js'
-import {MessagesPage} from './pages/messages.js'
-import {ProblemPage} from './pages/problem.js'
-import {PageClock} from './pages/parts.js'
+import {FormKey} from './components/form.js'
+import {AlertsPage} from './pages/alerts.js'
+import {ErrorPage} from './pages/error.js'
+import {PageClock} from './components/indicators.js'
 import {RunPage, RunsPage} from './pages/runs.js'
 import {ServicePage} from './pages/service.js'
-import {ServicesPage} from './pages/services.js'
+import {OverviewPage} from './pages/overview.js'
 import {StoragePage} from './pages/storage.js'
 import {isPage, refuse, statusOf} from './refuse.js'
 import {receive} from './request.js'
@@ -44,10 +44,10 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   const {timing} = autopilot
   const {assets} = site
   const facts = new Facts(autopilot)
-  const cluster = new ClusterView(autopilot)
+  const cluster = new ClusterCache(autopilot)
   const survival = new SurvivalView(autopilot, site.onError)
   const estimate = new EstimateView(autopilot, site.onError)
-  const backups = new BackupView(autopilot, site.onError)
+  const backups = new BackupScans(autopilot, site.onError)
   const changes = new Changes(autopilot.state, facts, site.onError)
   const pushed = new PushAddresses(autopilot, site.access.credentials)
   const metrics = new Metrics(autopilot, facts, cluster)
@@ -55,7 +55,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   const show: Show = (c, page, status = 200) =>
     c.html(<FormKey.Provider value={visitorOf(c)?.formKey}>{page}</FormKey.Provider>, status)
   const problem = (c: Context, failed: Failure): Response | Promise<Response> =>
-    isPage(c) ? show(c, <ProblemPage failed={failed} />, statusOf(failed)) : refuse(c, failed)
+    isPage(c) ? show(c, <ErrorPage failed={failed} />, statusOf(failed)) : refuse(c, failed)
   const answer = <T,>(c: Context, result: Result<T, Failure>, show: (value: T) => Response | Promise<Response>) =>
     result.match(show, (failed) => problem(c, failed))
 
@@ -101,10 +101,10 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   app.get('/', async (c) =>
     show(
       c,
-      <ServicesPage
+      <OverviewPage
         services={facts.services()}
         hoursOf={(name) => autopilot.health.hours(name, timing.now() - STRIP_MS)}
-        surroundings={facts.surroundings()}
+        infrastructure={facts.infrastructure()}
         cluster={await cluster.latest()}
         next={facts.next()}
         transfers={facts.transfers()}
@@ -143,7 +143,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
     const {messages} = autopilot.state
     return show(
       c,
-      <MessagesPage
+      <AlertsPage
         channels={autopilot.settings.channels.map(({name}) => name)}
         sent={messages.sent(MAX_SENT)}
         waiting={messages.waiting(0)}

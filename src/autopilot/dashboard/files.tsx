@@ -13,7 +13,7 @@ import {chooseBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
-import type {PageClock} from './pages/parts.js'
+import type {PageClock} from './components/indicators.js'
 
 /** Adds the pages with the files of a backup, and their downloads. */
 export function addFiles(

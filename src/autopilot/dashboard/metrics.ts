@@ -1,15 +1,15 @@
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
 import {runHistory} from '../runs/history.js'
-import type {ClusterView} from './cluster-view.js'
-import type {Facts} from './facts.js'
+import type {ClusterCache} from './data/cluster-cache.js'
+import type {Facts} from './data/facts.js'
 import type {Autopilot} from '../autopilot.js'
 import {Outbox} from '../channels/outbox.js'
 
 const DAY_SECONDS = 86_400
 const ALL = -1
 /** Time to wait for the cluster. Prometheus gives up after 10 seconds by default. */
-const PATIENCE_MS = 5000
+const MAX_WAIT_MS = 5000
 const SEVERITIES = ['problem', 'notice'] as const
 const OUTCOMES = ['ok', 'failed', 'open'] as const
 /** Default metrics that are omitted, because they are gauges with names of counters (`_total`). */
@@ -71,7 +71,7 @@ export class Metrics {
   constructor(
     private readonly autopilot: Autopilot,
     private readonly facts: Facts,
-    private readonly cluster: ClusterView,
+    private readonly cluster: ClusterCache,
   ) {
     collectDefaultMetrics({register: this.#process})
     for (const name of MISNAMED) this.#process.removeSingleMetric(name)
@@ -101,7 +101,7 @@ export class Metrics {
       labels: {service: row.name},
       problems: row.findings?.filter(({severity}) => severity === 'problem') ?? [],
     }))
-    const storages = ((await this.cluster.latest(PATIENCE_MS)).facts?.storages ?? []).map((one) => ({
+    const storages = ((await this.cluster.latest(MAX_WAIT_MS)).facts?.storages ?? []).map((one) => ({
       ...one,
       labels: {storage: one.storage, node: one.shared ? '' : one.node},
     }))

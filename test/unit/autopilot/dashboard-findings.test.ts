@@ -7,7 +7,7 @@ import type {Finding, Receipt} from '../../../src/autopilot/catalog/records.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {actionsOf} from '../../../src/autopilot/cli/actions.js'
 import {dashboard} from '../../../src/autopilot/dashboard/app.js'
-import {BackupView} from '../../../src/autopilot/dashboard/backup-view.js'
+import {BackupScans} from '../../../src/autopilot/dashboard/data/backup-scans.js'
 import {ClusterWatch} from '../../../src/autopilot/monitoring/cluster-health.js'
 import type {AutopilotSettings} from '../../../src/autopilot/settings/settings.js'
 import {targetsOf} from '../../../src/autopilot/settings/target.js'
@@ -98,7 +98,7 @@ describe('findings in the dashboard', () => {
     })
       .with(Outbox, {waiting: () => [], dismiss: () => {}, queue: () => {}})
       .with(ClusterWatch, {read: () => okAsync({quorate: true, unavailable: [], guests: [], nodes: [], storages: []})})
-    sinon.stub(BackupView.prototype, 'refresh').resolves()
+    sinon.stub(BackupScans.prototype, 'refresh').resolves()
     for (let hoursAgo = 1; hoursAgo <= BACKUPS; hoursAgo++) store(receiptOf(hoursAgo))
     app = start()
   })

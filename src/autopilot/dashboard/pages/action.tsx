@@ -1,8 +1,8 @@
 import {randomUUID} from 'node:crypto'
 import {useContext} from 'hono/jsx'
 import type {Action, ActionPlan, Field} from '../site.js'
-import {Form, FormKey} from './form.js'
-import {Page} from './layout.js'
+import {Form, FormKey} from '../components/form.js'
+import {Page} from '../components/layout.js'
 
 export const pathOf = (service: string, ...rest: readonly string[]): string =>
   ['/services', ...[service, ...rest].map((part) => encodeURIComponent(part))].join('/')

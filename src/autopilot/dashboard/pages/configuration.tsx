@@ -1,4 +1,4 @@
-import {Page} from './layout.js'
+import {Page} from '../components/layout.js'
 
 interface ConfigurationProps {
   readonly file: string

@@ -3,8 +3,8 @@ import {formatSize} from '../../../domain/text/size.js'
 import type {Folder} from '../../browse/folders.js'
 import type {Backup} from '../../catalog/selection.js'
 import {pathOf} from './action.js'
-import {Page} from './layout.js'
-import type {PageClock} from './parts.js'
+import {Page} from '../components/layout.js'
+import type {PageClock} from '../components/indicators.js'
 
 interface FilesProps {
   readonly service: string

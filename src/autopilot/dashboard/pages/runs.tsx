@@ -1,15 +1,15 @@
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {StepRow} from '../../runs/history.js'
 import type {TransferStatus} from '../../settings/transfer.js'
-import type {Coming, Facts, RunDetails} from '../facts.js'
-import {Form} from './form.js'
-import {Page} from './layout.js'
-import {Ago, Meter, Next, runState, State, stepState, type PageClock} from './parts.js'
-import {TransferList} from './transfers.js'
+import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
+import {Form} from '../components/form.js'
+import {Page} from '../components/layout.js'
+import {Ago, Meter, Next, runState, State, stepState, type PageClock} from '../components/indicators.js'
+import {TransferList} from '../components/transfers.js'
 
 interface RunsProps {
   readonly runs: ReturnType<Facts['runs']>
-  readonly next: readonly Coming[]
+  readonly next: readonly ScheduledJob[]
   readonly clock: PageClock
 }
 

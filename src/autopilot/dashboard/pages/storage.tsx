@@ -3,12 +3,12 @@ import {formatSize} from '../../../domain/text/size.js'
 import type {ClusterFacts, GrowingStorage} from '../../monitoring/cluster-health.js'
 import type {StorageEstimate} from '../../estimate/storage.js'
 import type {Scenario} from '../../recovery/survival.js'
-import {line} from './charts.js'
-import type {ServiceRow} from '../facts.js'
-import {CopyTable, SurvivalTable} from './copies.js'
-import {Page} from './layout.js'
-import {Pending, percent, State, type PageClock} from './parts.js'
-import {byUrgency, shareOf, storageName, toneOfStorage, untilFull} from './surroundings.js'
+import {line} from '../components/charts.js'
+import type {ServiceRow} from '../data/facts.js'
+import {CopyTable, SurvivalTable} from '../components/survival.js'
+import {Page} from '../components/layout.js'
+import {Pending, percent, State, type PageClock} from '../components/indicators.js'
+import {byUrgency, shareOf, storageName, toneOfStorage, untilFull} from '../components/infrastructure.js'
 
 /** Storages that will be full within this number of days are mentioned in the headline. */
 const SOON_DAYS = 90

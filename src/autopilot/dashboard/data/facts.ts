@@ -1,22 +1,22 @@
 import {err, ok, type Result} from 'neverthrow'
-import {dictionary} from '../../domain/dictionary.js'
-import {DAY_MS} from '../../domain/time/duration.js'
-import type {CheckedHour} from '../state/health-records.js'
-import {defined} from '../../domain/defined.js'
-import {failure, type Failure} from '../../domain/failure.js'
-import {nextScheduled} from '../../domain/time/schedule.js'
-import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../runs/history.js'
-import {Transfers} from '../runs/transfers.js'
-import type {TransferStatus} from '../settings/transfer.js'
-import {currentHealth} from '../monitoring/current-health.js'
-import type {Health} from '../settings/health.js'
-import {healthRows, type HealthRow} from '../monitoring/health-rows.js'
-import {isOfService, monitored} from '../settings/monitored.js'
-import {knownBackups} from '../jobs/backups.js'
-import {primaryTarget} from '../settings/target.js'
-import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../catalog/status.js'
-import type {ServiceStep} from '../state/state.js'
-import type {Autopilot} from '../autopilot.js'
+import {dictionary} from '../../../domain/dictionary.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
+import type {CheckedHour} from '../../state/health-records.js'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {nextScheduled} from '../../../domain/time/schedule.js'
+import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../runs/history.js'
+import {Transfers} from '../../runs/transfers.js'
+import type {TransferStatus} from '../../settings/transfer.js'
+import {currentHealth} from '../../monitoring/current-health.js'
+import type {Health} from '../../settings/health.js'
+import {healthRows, type HealthRow} from '../../monitoring/health-rows.js'
+import {isOfService, monitored} from '../../settings/monitored.js'
+import {knownBackups} from '../../jobs/backups.js'
+import {primaryTarget} from '../../settings/target.js'
+import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
+import type {ServiceStep} from '../../state/state.js'
+import type {Autopilot} from '../../autopilot.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -82,7 +82,7 @@ export interface RunDetails extends RunRow {
 }
 
 /** Something that is done on a schedule. */
-export interface Coming {
+export interface ScheduledJob {
   readonly what: string
   /** ms since 1970 */
   readonly at: number
@@ -128,7 +128,7 @@ export class Facts {
   }
 
   /** Returns the health of everything that is not a service: nodes, storages, connections and channels. */
-  surroundings(): HealthRow[] {
+  infrastructure(): HealthRow[] {
     const {state} = this.autopilot
     const others = [...this.health().values()].filter((one) => !isOfService(one))
     // Problems that are found in other ways than by checks.
@@ -180,7 +180,7 @@ export class Facts {
   }
 
   /** Returns what is done next, the earliest first. */
-  next(): Coming[] {
+  next(): ScheduledJob[] {
     const {backup, copies, restoreTests, services, timeZone, updates} = this.autopilot.settings
     const now = this.autopilot.timing.now()
     const hasBackups = services.some((one) => one.backup)

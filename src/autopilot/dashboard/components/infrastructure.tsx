@@ -2,15 +2,15 @@ import type {ClusterNode} from '../../../domain/node/node.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {ClusterFacts, GrowingStorage} from '../../monitoring/cluster-health.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
-import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './parts.js'
+import {Meter, Pending, percent, State, toneOfHealth, type Tone} from './indicators.js'
 
-export interface SurroundingsProps {
+export interface InfrastructureProps {
   readonly cluster: {readonly facts?: ClusterFacts; readonly problem?: string}
   readonly rows: readonly HealthRow[]
 }
 
 /** Shows everything that services need: nodes, storages and connections. */
-export function Surroundings({cluster, rows}: SurroundingsProps) {
+export function Infrastructure({cluster, rows}: InfrastructureProps) {
   const {facts, problem} = cluster
   const nodes = facts?.nodes ?? []
   // If the figures of the cluster are available, nodes and storages are shown in separate lists.

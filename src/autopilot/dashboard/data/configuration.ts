@@ -1,8 +1,8 @@
 import {Document, isCollection, visit} from 'yaml'
 
-import {kindOf} from '../checks/probe.js'
-import {withoutLogin} from '../settings/location.js'
-import {EVENT_GROUPS, type NotificationEvent} from '../settings/notification.js'
+import {kindOf} from '../../checks/probe.js'
+import {withoutLogin} from '../../settings/location.js'
+import {EVENT_GROUPS, type NotificationEvent} from '../../settings/notification.js'
 import type {
   AutopilotSettings,
   BackupSettings,
@@ -13,14 +13,14 @@ import type {
   RestoreTestSettings,
   ServiceChecks,
   ServiceSettings,
-} from '../settings/settings.js'
-import type {Drill} from '../settings/drill.js'
-import type {EsxiHost, EsxiVmSettings} from '../settings/esxi.js'
-import type {HealthCheck} from '../settings/health-check.js'
-import type {UpdateSchedule, UpdateSettings} from '../settings/update.js'
-import {formatSize} from '../../domain/text/size.js'
-import {formatDuration} from '../../domain/time/duration.js'
-import type {RemoteHost} from '../programs/program.js'
+} from '../../settings/settings.js'
+import type {Drill} from '../../settings/drill.js'
+import type {EsxiHost, EsxiVmSettings} from '../../settings/esxi.js'
+import type {HealthCheck} from '../../settings/health-check.js'
+import type {UpdateSchedule, UpdateSettings} from '../../settings/update.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import type {RemoteHost} from '../../programs/program.js'
 
 const MINUTE_MS = 60_000
 const HIDDEN = '(hidden)'

@@ -1,7 +1,7 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import type {ServiceRow} from '../facts.js'
-import {pathOf} from './action.js'
-import {Sign, type Tone} from './parts.js'
+import type {ServiceRow} from '../data/facts.js'
+import {pathOf} from '../pages/action.js'
+import {Icon, type Tone} from './indicators.js'
 
 /** One reason for the problems of several services. */
 interface Cause {
@@ -41,7 +41,7 @@ export function Causes({causes}: {readonly causes: readonly Cause[]}) {
     <ul class="causes">
       {causes.map(({names, text, tone}) => (
         <li>
-          <Sign tone={tone} />
+          <Icon tone={tone} />
           {names.length} services: {text}
           <p class="problem">
             {names.slice(0, MAX_NAMES).map((name, at) => (

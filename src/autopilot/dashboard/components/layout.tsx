@@ -1,7 +1,7 @@
 import {raw} from 'hono/html'
 import type {Child} from 'hono/jsx'
 
-import {Signs} from './parts.js'
+import {IconDefinitions} from './indicators.js'
 
 const PAGES = [
   ['/', 'Services'],
@@ -52,7 +52,7 @@ export function Page({children, section, title}: PageProps) {
   )
   return (
     <Document title={title} head={head}>
-      <Signs />
+      <IconDefinitions />
       <a class="skip" href="#main">
         Skip to content
       </a>

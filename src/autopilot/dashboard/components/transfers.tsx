@@ -1,5 +1,5 @@
 import {transferText, type TransferStatus} from '../../settings/transfer.js'
-import {Meter} from './parts.js'
+import {Meter} from './indicators.js'
 
 /** Shows the progress of transfers. */
 export function TransferList({transfers}: {readonly transfers: readonly TransferStatus[]}) {

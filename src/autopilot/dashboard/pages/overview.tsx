@@ -3,16 +3,16 @@ import type {HealthRow} from '../../monitoring/health-rows.js'
 import {needsAttention} from '../../catalog/status.js'
 import type {TransferStatus} from '../../settings/transfer.js'
 import type {CheckedHour} from '../../state/health-records.js'
-import type {Coming, ServiceRow} from '../facts.js'
+import type {ScheduledJob, ServiceRow} from '../data/facts.js'
 import {pathOf} from './action.js'
-import {Causes, causesOf} from './causes.js'
-import {UptimeStrip} from './charts.js'
-import {chosenBy, FilterForm, type Filter} from './filter.js'
-import {Form} from './form.js'
-import {Page} from './layout.js'
-import {Ago, Next, percent, State, toneOfHealth, type PageClock, type Tone} from './parts.js'
-import {Surroundings, type SurroundingsProps} from './surroundings.js'
-import {TransferList} from './transfers.js'
+import {Causes, causesOf} from '../components/root-causes.js'
+import {UptimeStrip} from '../components/charts.js'
+import {chosenBy, FilterForm, type Filter} from '../components/filter.js'
+import {Form} from '../components/form.js'
+import {Page} from '../components/layout.js'
+import {Ago, Next, percent, State, toneOfHealth, type PageClock, type Tone} from '../components/indicators.js'
+import {Infrastructure, type InfrastructureProps} from '../components/infrastructure.js'
+import {TransferList} from '../components/transfers.js'
 
 const HOUR_MS = 3_600_000
 const STRIP_HOURS = 48
@@ -20,28 +20,28 @@ const STRIP_HOURS = 48
 /** From this number of services on, those that are fine share a line. */
 const MANY = 20
 
-export interface ServicesProps {
+export interface OverviewProps {
   readonly services: readonly ServiceRow[]
   /** Called only for the services that get a row with a chart. */
   readonly hoursOf: (service: string) => readonly CheckedHour[]
-  readonly surroundings: readonly HealthRow[]
-  readonly cluster: SurroundingsProps['cluster']
-  readonly next: readonly Coming[]
+  readonly infrastructure: readonly HealthRow[]
+  readonly cluster: InfrastructureProps['cluster']
+  readonly next: readonly ScheduledJob[]
   readonly transfers: readonly TransferStatus[]
   readonly filter: Filter
   readonly clock: PageClock
 }
 
-export function ServicesPage({
+export function OverviewPage({
   clock,
   cluster,
   filter,
   hoursOf,
   next,
   services,
-  surroundings,
+  infrastructure,
   transfers,
-}: ServicesProps) {
+}: OverviewProps) {
   const checkedAt = services.flatMap((row) => (row.checkedAt === undefined ? [] : [Date.parse(row.checkedAt)]))
   const shown = chosenBy(filter, services)
   const causes = causesOf(shown)
@@ -84,7 +84,7 @@ export function ServicesPage({
             </li>
           ))}
       </ul>
-      <Surroundings cluster={cluster} rows={surroundings} />
+      <Infrastructure cluster={cluster} rows={infrastructure} />
     </Page>
   )
 }
@@ -100,7 +100,7 @@ function headline(services: readonly ServiceRow[]): string {
 }
 
 /** Notices leave a service ok, so the table would hide them. A notice about a destination is listed once for all its services. */
-function Notices({services}: Pick<ServicesProps, 'services'>) {
+function Notices({services}: Pick<OverviewProps, 'services'>) {
   const all = services.flatMap(({findings = [], name}) =>
     findings.filter(({severity}) => severity === 'notice').map((finding) => ({...finding, name})),
   )
@@ -121,7 +121,7 @@ function Notices({services}: Pick<ServicesProps, 'services'>) {
   )
 }
 
-interface TableProps extends Pick<ServicesProps, 'clock' | 'hoursOf'> {
+interface TableProps extends Pick<OverviewProps, 'clock' | 'hoursOf'> {
   readonly rows: readonly ServiceRow[]
   /** Names of services whose problem is shown elsewhere. */
   readonly explained: ReadonlySet<string>

@@ -1,7 +1,7 @@
-import type {RunRow} from '../runs/history.js'
-import type {TransferStatus} from '../settings/transfer.js'
+import type {RunRow} from '../../runs/history.js'
+import type {TransferStatus} from '../../settings/transfer.js'
 import type {Facts, ServiceRow} from './facts.js'
-import type {AutopilotState} from '../state/state.js'
+import type {AutopilotState} from '../../state/state.js'
 
 type StateChange =
   | {readonly event: 'run'; readonly data: RunRow}
@@ -12,7 +12,7 @@ export type Change = StateChange | {readonly event: 'transfers'; readonly data: 
 const INTERVAL_MS = 1000
 const RECENT_RUNS = 20
 /** Values that change with every check. They are ignored when rows are compared, so that they cause no events. */
-const FIGURES = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, uptime: 0}
+const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, uptime: 0}
 
 /** Notifies listeners of changes of the state, also of those by other processes. */
 export class Changes {
@@ -67,7 +67,7 @@ export class Changes {
       ...this.facts.services().map((data) => ({event: 'service', data}) as const),
     ]
     const before = this.#known
-    this.#known = new Map(now.map((change) => [keyOf(change), JSON.stringify({...change.data, ...FIGURES})]))
+    this.#known = new Map(now.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]))
     return now.filter((change) => before.get(keyOf(change)) !== this.#known.get(keyOf(change)))
   }
 }

@@ -1,5 +1,5 @@
 import {needsAttention} from '../../catalog/status.js'
-import type {ServiceRow} from '../facts.js'
+import type {ServiceRow} from '../data/facts.js'
 
 /** What a visitor wants to see of many services. */
 export interface Filter {

@@ -1,7 +1,7 @@
 import type {Child} from 'hono/jsx'
 import type {HealthState} from '../../settings/health.js'
 import {DAY_MS, formatDuration} from '../../../domain/time/duration.js'
-import type {Coming} from '../facts.js'
+import type {ScheduledJob} from '../data/facts.js'
 import type {RunRow, StepRow} from '../../runs/history.js'
 
 /** Formats the times of a page. */
@@ -63,7 +63,7 @@ const STEPS: Readonly<Record<StepRow['outcome'], [Tone, string]>> = {
 export const stepState = ({outcome}: Pick<StepRow, 'outcome'>): [Tone, string] => STEPS[outcome]
 
 /** Defines the icons, once for each page. */
-export function Signs() {
+export function IconDefinitions() {
   return (
     <svg class="signs" aria-hidden="true">
       <symbol id="good" viewBox="0 0 16 16">
@@ -89,7 +89,7 @@ export function Signs() {
   )
 }
 
-export function Sign({tone}: {readonly tone: Tone}) {
+export function Icon({tone}: {readonly tone: Tone}) {
   return (
     <svg class={`sign ${tone}`} aria-hidden="true">
       <use href={`#${tone}`} />
@@ -101,7 +101,7 @@ export function Sign({tone}: {readonly tone: Tone}) {
 export function State({children, tone}: {readonly tone: Tone; readonly children?: Child}) {
   return (
     <span class={`state ${tone}`}>
-      <Sign tone={tone} />
+      <Icon tone={tone} />
       {children}
     </span>
   )
@@ -128,7 +128,7 @@ export function Ago({at, clock}: {readonly at: number | string; readonly clock: 
 }
 
 /** Says what is done next, and when. */
-export function Next({clock, next}: {readonly next: readonly Coming[]; readonly clock: PageClock}) {
+export function Next({clock, next}: {readonly next: readonly ScheduledJob[]; readonly clock: PageClock}) {
   return next.length === 0 ? <></> : <>Next: {next.map(({at, what}) => `${what} ${clock.at(at)}`).join(' · ')}</>
 }
 

@@ -1,7 +1,7 @@
 import type {Failure} from '../../../domain/failure.js'
-import {Page} from './layout.js'
+import {Page} from '../components/layout.js'
 
-export function ProblemPage({failed: {hint, message}}: {readonly failed: Failure}) {
+export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure}) {
   return (
     <Page title="Problem">
       <h1 data-problem>

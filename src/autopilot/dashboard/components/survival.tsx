@@ -2,8 +2,8 @@ import {dictionary} from '../../../domain/dictionary.js'
 import type {Survivor} from '../../catalog/survival.js'
 import type {Scenario} from '../../recovery/survival.js'
 import {COMPROMISED, HERE, HOME} from '../../settings/location.js'
-import type {ServiceRow} from '../facts.js'
-import {Ago, Pending, State, type PageClock, type Tone} from './parts.js'
+import type {ServiceRow} from '../data/facts.js'
+import {Ago, Pending, State, type PageClock, type Tone} from './indicators.js'
 
 const TONES = dictionary<Tone>({ok: 'good', stale: 'warn', unknown: 'idle'})
 const DISASTERS = dictionary({[HERE]: 'This machine lost', [HOME]: 'Whole site lost', [COMPROMISED]: 'Break-in'})

@@ -2,10 +2,10 @@ import {useContext} from 'hono/jsx'
 import {canAcknowledge} from '../../catalog/findings.js'
 import type {FindingStatus} from '../../catalog/status.js'
 import {leftOutText} from '../../settings/component.js'
-import type {ServiceDetails} from '../facts.js'
-import {pathOf} from './action.js'
+import type {ServiceDetails} from '../data/facts.js'
+import {pathOf} from '../pages/action.js'
 import {FormKey} from './form.js'
-import {Ago, State, type PageClock} from './parts.js'
+import {Ago, State, type PageClock} from './indicators.js'
 
 interface FindingsProps {
   readonly service: ServiceDetails

@@ -1,13 +1,13 @@
-import type {Autopilot} from '../autopilot.js'
-import {refreshTargets} from '../jobs/scrub.js'
-import {primaryTargets} from '../settings/target.js'
+import type {Autopilot} from '../../autopilot.js'
+import {refreshTargets} from '../../jobs/scrub.js'
+import {primaryTargets} from '../../settings/target.js'
 
 const FRESH_MS = 60_000
 /** Maximum time that a page waits for the storages. Backups that were not seen by then are shown as unknown. */
-const PATIENCE_MS = 2000
+const MAX_WAIT_MS = 2000
 
 /** Updates the data about stored backups, at most once a minute, and only when a page is requested. */
-export class BackupView {
+export class BackupScans {
   #last: {readonly at: number; readonly scan: Promise<void>} | undefined
 
   constructor(
@@ -24,7 +24,7 @@ export class BackupView {
     }
 
     let timer: NodeJS.Timeout | undefined
-    await Promise.race([this.#last.scan, new Promise((resolve) => (timer = setTimeout(resolve, PATIENCE_MS)))])
+    await Promise.race([this.#last.scan, new Promise((resolve) => (timer = setTimeout(resolve, MAX_WAIT_MS)))])
     clearTimeout(timer)
   }
 }

@@ -1,7 +1,7 @@
 import type {CheckedHour} from '../../state/health-records.js'
-import type {ServiceHistory} from '../facts.js'
+import type {ServiceHistory} from '../data/facts.js'
 import {formatDuration} from '../../../domain/time/duration.js'
-import {percent, type PageClock} from './parts.js'
+import {percent, type PageClock} from './indicators.js'
 
 const HOUR_MS = 3_600_000
 /** Height of a successful hour, of 100. Outages are higher, so that they can be recognised without colours. */

@@ -1,9 +1,9 @@
 import {NO_CHANNEL} from '../../settings/notification.js'
 import type {StoredNotification} from '../../state/messages.js'
-import {Page} from './layout.js'
-import {State, type PageClock} from './parts.js'
+import {Page} from '../components/layout.js'
+import {State, type PageClock} from '../components/indicators.js'
 
-interface MessagesProps {
+interface AlertsProps {
   /** Names of the channels. */
   readonly channels: readonly string[]
   readonly waiting: readonly StoredNotification[]
@@ -12,7 +12,7 @@ interface MessagesProps {
 }
 
 /** Shows what was reported, and what could not be sent yet. */
-export function MessagesPage({channels, clock, sent, waiting}: MessagesProps) {
+export function AlertsPage({channels, clock, sent, waiting}: AlertsProps) {
   const all = [...waiting.toReversed(), ...sent]
   return (
     <Page title="Messages" section="/messages">

@@ -95,6 +95,15 @@ export function namesOf(host: string, names: readonly string[], interfaces = os.
   return usable.length === 0 ? ['localhost'] : usable.map(({address}) => address)
 }
 
+/** Returns the base URLs, without a trailing slash, at which browsers reach a dashboard that listens at `serverUrl`. */
+export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
+  return namesOf(addressOf(flags.listen).host, flags.host ?? []).map((name) => {
+    const url = new URL(serverUrl)
+    url.hostname = name.includes(':') ? `[${name}]` : name
+    return url.origin
+  })
+}
+
 /**
  * Reads the script and style sheet of the dashboard.
  * @param root installation folder of the program

@@ -101,6 +101,7 @@ const MIGRATIONS = [
    drop index hours_by_health;
    create index results_by_period on results (time / 600000, health, time, response_ms);`,
   `create table sightings (service text primary key, seen text not null) strict;`,
+  `alter table daemons add column dashboard text;`,
 ]
 
 const HOUR_MS = 3_600_000

@@ -11,7 +11,7 @@ export function isAlive(text: string): boolean {
   return text === holder(pid) && startTime(pid) !== 'ended'
 }
 
-/** Returns the start time of a process, or `ended`. Without /proc it is `unknown`, and the process counts as running. */
+/** Returns the start time of a process, or `ended`. Without /proc, the start time of a running process is `unknown`. */
 function startTime(pid: number): string {
   const stat = textIn(`/proc/${pid}/stat`)
   if (stat !== undefined) {
@@ -19,7 +19,15 @@ function startTime(pid: number): string {
     return fields[0] === 'Z' ? 'ended' : (fields[19] ?? 'unknown')
   }
 
-  return fs.existsSync('/proc/self') ? 'ended' : 'unknown'
+  return fs.existsSync('/proc/self') || !processExists(pid) ? 'ended' : 'unknown'
+}
+
+function processExists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
 }
 
 /** Returns the boot id of this computer; `unknown` without /proc. */

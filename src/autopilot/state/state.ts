@@ -6,6 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
+import {DaemonRecords} from './daemons.js'
 import {holder, isAlive} from './holder.js'
 import {Messages} from './messages.js'
 
@@ -395,23 +396,9 @@ export class AutopilotState {
     this.database.run('insert or replace into templates values (?, ?)', file, JSON.stringify(vmids))
   }
 
-  /** Records that this process is a daemon for a config file, and removes the records of daemons that have crashed. */
-  addDaemon(file: string): void {
-    this.transaction(() => {
-      for (const row of this.database.all('select holder from daemons')) {
-        const recorded = String(row['holder'])
-        if (!isAlive(recorded)) this.database.run('delete from daemons where holder = ?', recorded)
-      }
-
-      this.database.run('insert or replace into daemons values (?, ?)', holder(this.processId), file)
-    })
-  }
-
-  /** Returns the process id of a running daemon for a config file; undefined if there is none on this machine. */
-  daemonProcess(file: string): number | undefined {
-    const holders = this.database.all('select holder from daemons where file = ?', file)
-    const running = holders.map((row) => String(row['holder'])).find((recorded) => isAlive(recorded))
-    return numberIn(running?.split(' ')[0])
+  /** The record of the daemon that uses this state database. */
+  get daemons(): DaemonRecords {
+    return new DaemonRecords(this.database, this.processId)
   }
 
   /** Returns when a scheduled job was last done, in ms since 1970. */

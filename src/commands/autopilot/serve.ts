@@ -3,7 +3,14 @@ import path from 'node:path'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {CredentialCommand} from '../../autopilot/cli/access/command.js'
 import {actionsOf} from '../../autopilot/cli/actions.js'
-import {serveFlags, addressOf, dashboardAssets, namesOf, usesTls, type ServeFlags} from '../../autopilot/cli/serve.js'
+import {
+  serveFlags,
+  addressOf,
+  dashboardAssets,
+  dashboardUrls,
+  usesTls,
+  type ServeFlags,
+} from '../../autopilot/cli/serve.js'
 import type {Certificate} from '../../domain/access/certificate.js'
 import {defined} from '../../domain/defined.js'
 import {SettingsWatch} from '../../autopilot/cli/settings-watch.js'
@@ -47,6 +54,9 @@ export default class AutopilotServe extends CredentialCommand {
     limitHeapGrowth(0)
     const {host, port} = addressOf(flags.listen)
     const autopilot = await this.open('create')
+    const {daemons} = autopilot.state
+    this.unwrap(daemons.register(autopilot.settings.file))
+    this.onClose(() => daemons.unregister())
     const reader = {
       load: (guests?: readonly KnownGuest[]) => this.load({...(guests && {guests}), onUnapproved() {}}),
       // The state stays where it is until the next start.
@@ -88,12 +98,8 @@ export default class AutopilotServe extends CredentialCommand {
       ),
     )
     this.onClose(() => server.close())
-    autopilot.state.addDaemon(autopilot.settings.file)
-    const urls = namesOf(host, flags.host ?? []).map((name) => {
-      const url = new URL(server.url)
-      url.hostname = name.includes(':') ? `[${name}]` : name
-      return url
-    })
+    const urls = dashboardUrls(server.url, flags)
+    daemons.setDashboard({urls, fingerprint: certificate?.fingerprint})
     this.logFile.write(`started homelab ${this.config.version}, dashboard: ${urls.join(' ')}`)
     this.announce(urls, token, path.join(await this.stateFolder(), 'dashboard-token'))
     if (certificate !== undefined) this.line(`certificate fingerprint (SHA-256): ${certificate.fingerprint}`)
@@ -110,7 +116,7 @@ export default class AutopilotServe extends CredentialCommand {
     await this.runtime.sleep(LAST_MS, ended.signal)
     await this.interruption.lastWork()
     if (!ended.signal.aborted) this.runtime.exit(0)
-    return this.present({url: urls[0]?.href}, {text: ''})
+    return this.present({url: `${urls[0]}/`}, {text: ''})
   }
 
   override async warning(text: string): Promise<void> {
@@ -126,9 +132,10 @@ export default class AutopilotServe extends CredentialCommand {
   }
 
   /** Prints the addresses of the dashboard. The token is for a terminal only: other output is kept, e.g. by Docker or the journal. */
-  private announce(urls: readonly URL[], token: string, tokenFile: string): void {
+  private announce(urls: readonly string[], token: string, tokenFile: string): void {
     const {isTTY} = this.runtime.stdout
-    for (const {href} of urls) this.line(`dashboard: ${href}${isTTY ? `?token=${token}` : ''}`)
-    if (!isTTY) this.line(`to log in, use the token in ${tokenFile}`)
+    for (const url of urls) this.line(`dashboard: ${url}/${isTTY ? `?token=${token}` : ''}`)
+    if (!isTTY)
+      this.line(`to log in, run "homelab autopilot dashboard${this.fileWords}", or use the token in ${tokenFile}`)
   }
 }

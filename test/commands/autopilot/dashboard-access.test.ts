@@ -102,6 +102,79 @@ describe('access to the dashboard', () => {
     expect((await tokenCommand('create', 'other', '--scope', 'act', '--json')).json().token).to.match(/^[\w-]{43}$/)
   })
 
+  describe('autopilot dashboard', () => {
+    const dashboard = (runtime = {}) =>
+      runCommand(['autopilot', 'dashboard', '--json'], {configDir: home.path, runtime})
+    const newLink = async (runtime = {}): Promise<string> => (await dashboard(runtime)).json().loginUrl
+    const submit = (form: Record<string, string>) =>
+      fetch(`${origin}/login`, {
+        method: 'POST',
+        headers: {Origin: origin},
+        body: new URLSearchParams(form),
+        redirect: 'manual',
+      })
+
+    it('prints a link that logs in once, survives a link preview, and stays used after a restart', async () => {
+      await serve()
+      const link = await newLink()
+      expect(link).to.contain(`${origin}/?login=`).and.not.contain(secretIn('dashboard-token'))
+      const preview = await fetch(link)
+      expect([preview.status, preview.headers.get('Set-Cookie')]).to.deep.equal([200, null])
+      const token = /name="token" type="hidden" value="([^"]+)"/.exec(await preview.text())![1]!
+      const {headers} = await submit({token})
+      const session = {headers: {Cookie: headers.get('Set-Cookie')!.split(';')[0]!}}
+      expect(await status(headers.get('Location')!, session)).to.equal(200)
+      await serve()
+      expect(await (await submit({token})).text()).to.contain('expired or was already used')
+    })
+
+    it('rejects a login link that is expired, extended, revoked or sent as a bearer token', async () => {
+      await serve()
+      const expired = await newLink({now: () => Date.now() - 11 * 60_000})
+      expect((await submit({token: expired})).status).to.equal(401)
+      expect((await submit({token: expired.replace('login=', 'login=9')})).status).to.equal(401)
+      const link = await newLink()
+      expect(await status('/api/v1/runs', {headers: bearer(new URL(link).searchParams.get('login')!)})).to.equal(401)
+      await tokenCommand('revoke', 'dashboard-token')
+      expect((await submit({token: link})).status).to.equal(401)
+    })
+
+    it('opens the requested page after the login, but never another website', async () => {
+      await serve()
+      const page = await (await fetch(`${origin}/services/cron?range=7d`)).text()
+      expect(page).to.contain('name="next" type="hidden" value="/services/cron?range=7d"')
+      const pages = {'/services/cron?range=7d': '/services/cron?range=7d', '//evil.test/x': '/x', 'javascript:a': '/'}
+      for (const [next, expected] of Object.entries(pages)) {
+        const {headers} = await submit({token: await newLink(), next})
+        expect(headers.get('Location')!.replace(/^\/s\/[\w-]{22}/, 'SESSION')).to.equal(`SESSION${expected}`)
+      }
+    })
+
+    it('uses HTTPS and names the certificate if the daemon does', async () => {
+      await serve(['--tls'])
+      const {fingerprint, url} = (await dashboard()).json()
+      expect(url)
+        .to.equal(origin)
+        .and.match(/^https:/)
+      expect(fingerprint).to.equal(new X509Certificate(secretIn('dashboard-cert.pem')).fingerprint256)
+    })
+
+    it('says how to start the daemon after it has stopped', async () => {
+      await serve()
+      await stop()
+      const {exitCode, hint} = (await dashboard()).json().error
+      expect([exitCode, hint]).to.deep.equal([5, 'To start the daemon: homelab autopilot install --start'])
+    })
+  })
+
+  it('refuses a second daemon, and names the running one', async () => {
+    await serve()
+    const second = await runCommand(['autopilot', 'serve', '--listen', '127.0.0.1:0'], {configDir: home.path})
+    expect(second.exitCode).to.equal(6)
+    expect(second.stderr).to.contain(`already running (process ${process.pid}, dashboard at ${origin})`)
+    expect((await runCommand(['autopilot', 'dashboard'], {configDir: home.path})).stdout).to.contain(origin)
+  })
+
   it('creates a metrics token that can only read metrics', async () => {
     await serve()
     const headers = bearer(secretIn('metrics-token'))
@@ -219,6 +292,7 @@ describe('access to the dashboard', () => {
     const flags = ['--tls-cert', path.join(home.path, 'cert.pem'), '--tls-key', path.join(home.path, 'key.pem')]
     await serve(flags)
     expect(await status('/', {ca: own.cert})).to.equal(401)
+    await stop()
     home.write('key.pem', other.key)
     const {exitCode, stderr} = await runCommand(['autopilot', 'serve', ...flags], {configDir: home.path})
     expect([exitCode, stderr.includes('belongs to another certificate')]).to.deep.equal([2, true])

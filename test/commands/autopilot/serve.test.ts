@@ -220,17 +220,18 @@ describe('autopilot serve', () => {
     })
   })
 
-  it('is reported by autopilot status as long as its process exists', async () => {
+  it('is reported by autopilot status while it runs', async () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), 'services: [{name: a, type: generic, backup: false}]')
     const status = () => runCommand(['autopilot', 'status', '--columns', 'name,daemon'], {configDir: home})
     const before = await status()
     expect(before.stdout).to.match(/^a\s+stopped$/m)
     expect(before.stderr).to.match(/no daemon is running.*homelab autopilot install --start/)
-    await serve(() => {})
-    // The daemon ran in the process of this test, which is still alive.
-    const after = await status()
-    expect(after.stdout).to.match(/^a\s+running$/m)
-    expect(after.stderr).to.contain(`the daemon is running (process ${process.pid})`)
+    await serve(async () => {
+      const running = await status()
+      expect(running.stdout).to.match(/^a\s+running$/m)
+      expect(running.stderr).to.contain(`the daemon is running (process ${process.pid})`)
+    })
+    expect((await status()).stdout).to.match(/^a\s+stopped$/m)
   })
 
   it('says why it cannot listen', async () => {

@@ -1,17 +1,37 @@
 import {expect} from 'chai'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
+
+import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
+import {holder} from '../../../src/autopilot/state/holder.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 
-/** Above the highest process id that Linux can assign. */
+/** Above the highest process ID that Linux can assign. */
 const ENDED_PROCESS = 2 ** 22 + 1
 
-describe('the record of a daemon', () => {
-  it('counts only while its process exists, and only for its config file', async () => {
+describe('the daemon record', () => {
+  const [pid, startTime, bootId] = holder(process.pid).split(' ')
+  const staleHolders = {
+    'was killed': [ENDED_PROCESS, startTime, bootId],
+    'had a process ID that is now reused': [pid, '1', bootId],
+    'ran before a reboot': [pid, startTime, 'earlier-boot'],
+  }
+  for (const [reason, stale] of Object.entries(staleHolders)) {
+    it(`lets a daemon start after one that ${reason}`, async () => {
+      const database = await memoryDatabase()
+      database.put('daemons', {holder: stale.join(' '), file: 'a.yaml'})
+      const daemons = new DaemonRecords(database, process.pid)
+      expect(daemons.find('a.yaml')).to.equal(undefined)
+      expect(daemons.register('a.yaml').isOk()).to.equal(true)
+      expect(daemons.find('a.yaml')?.processId).to.equal(process.pid)
+    })
+  }
+
+  it('refuses a daemon for another config file with the same state folder', async () => {
     const database = await memoryDatabase()
-    const state = new AutopilotState(database, () => 0, process.pid)
-    new AutopilotState(database, () => 0, ENDED_PROCESS).addDaemon('a.yaml')
-    expect(state.daemonProcess('a.yaml')).to.equal(undefined)
-    state.addDaemon('b.yaml')
-    expect([state.daemonProcess('a.yaml'), state.daemonProcess('b.yaml')]).to.deep.equal([undefined, process.pid])
+    new DaemonRecords(database, process.ppid).register('a.yaml')
+    const daemons = new DaemonRecords(database, process.pid)
+    const {hint, message} = daemons.register('b.yaml')._unsafeUnwrapErr()
+    expect(message).to.contain('a.yaml').and.contain(`process ${process.ppid}`)
+    expect(hint).to.contain('state_dir in b.yaml')
+    expect(daemons.find('b.yaml')).to.equal(undefined)
   })
 })

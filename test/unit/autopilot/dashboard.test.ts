@@ -182,7 +182,9 @@ describe('dashboard', () => {
           const answer = await ask(path, headers)
           expect(answer.status).to.equal(401)
           const page = await answer.text()
-          expect(page).to.contain('Log in').and.not.contain('/assets/')
+          expect(page)
+            .to.contain('Log in')
+            .and.not.match(/(?:href|src)="\/assets\//)
         }
       })
 

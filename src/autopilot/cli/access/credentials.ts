@@ -192,6 +192,16 @@ export class CredentialFiles implements Credentials {
   }
 }
 
+/** Returns the dashboard token of a state folder, and never creates one. Fails with `permission` if its file is missing or unsafe. */
+export function readDashboardToken(folder: string, uid: number | undefined): Result<string, Failure> {
+  const file = path.join(folder, DASHBOARD)
+  const token = Result.fromThrowable(readPrivateFile)(file, uid).unwrapOr(undefined) ?? ''
+  if (SECRET.test(token)) return ok(token)
+  return fail('permission', `cannot use the dashboard token: ${file} is missing, damaged or not private to this user`, {
+    hint: 'Run this command as the user that runs the daemon, or restart the daemon to create a new token',
+  })
+}
+
 /**
  * Returns the trimmed text of a file with a secret; undefined if it is missing. The text is empty if other users can read the file
  * or have put it there.

@@ -9,6 +9,7 @@ body{display:grid;place-items:center;min-height:100dvh;margin:0}
 main{width:min(22rem,100vw - 3rem)}
 h1{margin:0 0 .25rem;font-size:1.5rem;letter-spacing:-.02em}
 p{margin:0 0 1.5rem;color:light-dark(#59636e,#9aa4b1)}
+code{white-space:nowrap}
 .wrong{color:light-dark(#b3261e,#ff9d94)}
 label{display:block;margin-bottom:.375rem;font-weight:600}
 input,button{box-sizing:border-box;width:100%;padding:.625rem .75rem;border:1px solid light-dark(#868f99,#6b7684);border-radius:.5rem;background:light-dark(#fff,#1b1f26);color:inherit;font:inherit}
@@ -17,38 +18,62 @@ button{margin-top:.75rem;border-color:transparent;background:light-dark(#1f6f5c,
 `
 
 /**
- * Continues a session when a bookmark or an alert links to a page without the session path. `client/script.ts` stores that path in
- * the local storage, which other ports of the host cannot read.
+ * Submits the secret of a login link. Otherwise, continues a session when a bookmark or an alert links to a page without the session
+ * path. `client/script.ts` stores that path in the local storage, which other ports of the host cannot read.
  */
 export const LOGIN_SCRIPT = String.raw`
-const session = localStorage.getItem('session')
-const page = location.pathname.replace(/^\/s\/[\w-]{22}(?=\/|$)/, '').replace(/^\/login$/, '/')
-if (session && !location.pathname.startsWith(session)) location.replace(session + page + location.search + location.hash)
+const form = document.forms[0]
+form.action += location.hash
+if (form.token.type === 'hidden') form.submit()
+else {
+  const session = localStorage.getItem('session')
+  if (session && !location.pathname.startsWith(session)) location.replace(session + form.next.value + location.hash)
+}
 `
 
-export function LoginPage({wrong}: {readonly wrong: boolean}) {
-  const head = (
-    <>
-      <style>{raw(LOGIN_STYLE)}</style>
-      {!wrong && <script>{raw(LOGIN_SCRIPT)}</script>}
-    </>
-  )
+const REJECTIONS = {
+  link: 'This login link has expired or was already used.',
+  token: 'This token is wrong, or can only read metrics.',
+}
+
+export interface LoginForm {
+  /** Path of the page to open after the login. */
+  readonly next: string
+  /** A secret from a link. The page submits it automatically. */
+  readonly secret?: string
+  /** The kind of secret that the server has just rejected. */
+  readonly rejected?: keyof typeof REJECTIONS
+}
+
+export function LoginPage({next, rejected, secret}: LoginForm) {
   return (
-    <Document title="Log in" head={head}>
+    <Document title="Log in" head={<style>{raw(LOGIN_STYLE)}</style>}>
       <main>
         <h1>homelab</h1>
-        <p>Open the address that homelab autopilot serve has printed, or enter its token.</p>
+        {secret === undefined && (
+          <p>
+            To get a login link, run <code>homelab autopilot dashboard</code>. Paste the link here, or enter a token.
+          </p>
+        )}
         <form method="post" action="/login">
-          {wrong && (
+          {rejected !== undefined && (
             <p class="wrong" role="alert">
-              This token is wrong, or can only read metrics.
+              {REJECTIONS[rejected]}
             </p>
           )}
-          <label for="token">Token</label>
-          <input id="token" name="token" type="password" autocomplete="current-password" required autofocus />
+          <input name="next" type="hidden" value={next} />
+          {secret === undefined ? (
+            <>
+              <label for="token">Token or login link</label>
+              <input id="token" name="token" type="password" autocomplete="current-password" required autofocus />
+            </>
+          ) : (
+            <input name="token" type="hidden" value={secret} />
+          )}
           <button type="submit">Log in</button>
         </form>
       </main>
+      {rejected !== 'token' && <script>{raw(LOGIN_SCRIPT)}</script>}
     </Document>
   )
 }

@@ -5,12 +5,13 @@ import type {Context, MiddlewareHandler} from 'hono'
 import {matchedRoutes} from 'hono/route'
 
 import {failure, type Failure} from '../../../domain/failure.js'
-import {LOGIN_SCRIPT, LOGIN_STYLE, LoginPage} from '../pages/login.js'
 import {isPage, refuse} from '../refuse.js'
 import {formOf} from '../request.js'
 import type {Access} from '../site.js'
+import {redeemLoginCode} from './login-codes.js'
+import {contentPolicy, loginAttemptOf, requestedPage, showLogin, type LoginAttempt} from './login.js'
 import {hashOf, hasScope, isSame, ROUTE_SCOPES, type Token} from './scopes.js'
-import {keepInSession, Sessions, withoutSession} from './sessions.js'
+import {keepInSession, Sessions} from './sessions.js'
 
 /** The sender of a request that the guard has accepted. */
 export interface Visitor {
@@ -24,12 +25,9 @@ export interface Visitor {
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD'])
 const RECHECK_MS = 1000
 
-const policy = (style: string, script = style): string =>
-  `default-src 'none'; script-src ${script}; style-src ${style}; font-src data:; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'`
-
 const HEADERS = {
   'Cache-Control': 'no-store',
-  'Content-Security-Policy': policy("'self'"),
+  'Content-Security-Policy': contentPolicy("'self'"),
   'Cross-Origin-Opener-Policy': 'same-origin',
   'Cross-Origin-Resource-Policy': 'same-origin',
   // Not `no-referrer`, because browsers would then send forms without the `Origin` header.
@@ -76,17 +74,22 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
       return c.redirect('/', 303)
     }
 
-    const offered = await offeredSecret(c)
-    const login = offered === undefined ? undefined : tokenWith(offered.trim())
-    if (login !== undefined && hasScope(login, 'view')) {
-      const page = c.req.path === '/login' ? '/' : withoutSession(new URL(c.req.url).pathname)
-      return c.redirect(sessions.start(c, login) + page, 303)
+    const attempt = await loginAttemptOf(c)
+    if (attempt?.needsPost === true) {
+      const secret = attempt.isLoginLink ? `?login=${attempt.secret}` : attempt.secret
+      return showLogin(c, {next: attempt.next, secret})
+    }
+
+    if (attempt !== undefined) {
+      const {isLoginLink, next: page, secret} = attempt
+      const login = isLoginLink ? redeemLoginCode(secret, credentials, now()) : tokenWith(secret)
+      if (login !== undefined && hasScope(login, 'view')) return c.redirect(sessions.start(c, login) + page, 303)
     }
 
     const bearer = bearerOf(c)
     const authenticate = (): Token | undefined => (bearer === undefined ? sessions.tokenOf(c) : tokenWith(bearer))
     const token = authenticate()
-    if (token === undefined) return askForToken(c, offered !== undefined)
+    if (token === undefined) return askForToken(c, attempt)
     const refusal = scopeRefusal(c, token)
     if (refusal !== undefined) return refuse(c, refusal)
     if (isChange && isReadOnly)
@@ -110,17 +113,11 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
 
 const bearerOf = (c: Context): string | undefined => /^Bearer +(\S+)$/i.exec(c.req.header('Authorization') ?? '')?.[1]
 
-/** Returns the token in the login form or the login link. */
-async function offeredSecret(c: Context): Promise<string | undefined> {
-  if (c.req.method === 'GET') return c.req.query('token')
-  return c.req.method === 'POST' && c.req.path === '/login' ? ((await formOf(c))['token'] ?? '') : undefined
-}
-
-function askForToken(c: Context, wasWrong: boolean): Response | Promise<Response> {
+function askForToken(c: Context, failedAttempt: LoginAttempt | undefined): Response | Promise<Response> {
   const hasBearer = bearerOf(c) !== undefined
   if (isPage(c) && !hasBearer) {
-    c.header('Content-Security-Policy', policy(`'sha256-${hashOf(LOGIN_STYLE)}'`, `'sha256-${hashOf(LOGIN_SCRIPT)}'`))
-    return c.html(<LoginPage wrong={wasWrong} />, 401)
+    if (failedAttempt === undefined) return showLogin(c, {next: requestedPage(c)})
+    return showLogin(c, {next: failedAttempt.next, rejected: failedAttempt.isLoginLink ? 'link' : 'token'})
   }
 
   c.header('WWW-Authenticate', 'Bearer')

@@ -1,0 +1,46 @@
+import type {Result} from 'neverthrow'
+
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import {createLoginLink, type LoginLink} from '../../dashboard/access/login-codes.js'
+import {dashboardBaseUrl} from '../../state/daemons.js'
+import {readDashboardToken} from './credentials.js'
+
+export interface DashboardLogin extends LoginLink {
+  /** Base URL of the dashboard, without a login. */
+  readonly url: string
+  /** All base URLs that the daemon listens on. The login code works at each of them. */
+  readonly addresses: readonly string[]
+  /** SHA-256 fingerprint of the daemon's TLS certificate. Undefined for plain HTTP. */
+  readonly fingerprint: string | undefined
+}
+
+/**
+ * Returns a single-use login link for the daemon on this machine. Fails with `not-found` if no daemon is running or it has not
+ * opened its port yet, and with `permission` if the dashboard token cannot be read.
+ * @param uid the user who must own the token file
+ */
+export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): Result<DashboardLogin, Failure> {
+  const {installation, settings, state, timing} = autopilot
+  const daemon = state.daemons.find(settings.file)
+  if (daemon === undefined) {
+    return fail('not-found', 'cannot create a login link: the autopilot daemon is not running on this machine', {
+      hint: 'To start the daemon: homelab autopilot install --start',
+    })
+  }
+
+  const url = dashboardBaseUrl(autopilot)
+  if (url === undefined || daemon.dashboard === undefined) {
+    return fail('not-found', `the daemon (process ${daemon.processId}) has not opened its dashboard yet`, {
+      hint: 'Try again in a few seconds. If the daemon was started by an older version of homelab, restart it',
+    })
+  }
+
+  const {fingerprint, urls: addresses} = daemon.dashboard
+  return readDashboardToken(installation.stateFolder ?? '', uid).map((token) => ({
+    ...createLoginLink(url, token, timing.now()),
+    url,
+    addresses,
+    fingerprint,
+  }))
+}

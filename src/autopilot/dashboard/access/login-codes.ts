@@ -1,0 +1,43 @@
+import {createHmac, randomBytes} from 'node:crypto'
+
+import {hashOf, isSame, type Credentials, type Token} from './scopes.js'
+
+export const LOGIN_LINK_MINUTES = 10
+/** Matches a code and captures its expiry (seconds since the epoch) and its random ID. */
+const CODE = /^(\d{1,12})-([\w-]{12})[\w-]{43}$/
+
+export interface LoginLink {
+  /** Logs in one browser, once. A GET request does not use the link up: it returns a page that posts the code to `/login`. */
+  readonly loginUrl: string
+  /** ISO 8601. */
+  readonly expiresAt: string
+}
+
+/**
+ * Creates a single-use login link. Its code is signed instead of stored, so creating it needs no contact with the daemon.
+ * @param baseUrl address of the dashboard
+ * @param dashboardToken signs the code, and is the token that the browser session gets
+ * @param now ms since the epoch
+ */
+export function createLoginLink(baseUrl: string, dashboardToken: string, now: number): LoginLink {
+  const expiry = Math.floor(now / 1000) + LOGIN_LINK_MINUTES * 60
+  const code = signedCode(dashboardToken, expiry, randomBytes(9).toString('base64url'))
+  return {loginUrl: `${baseUrl.replace(/\/$/, '')}/?login=${code}`, expiresAt: new Date(expiry * 1000).toISOString()}
+}
+
+/** Uses up a login code, and returns the dashboard token. Returns undefined if the code is forged, expired or already used. */
+export function redeemLoginCode(code: string, credentials: Credentials, now: number): Token | undefined {
+  const [, seconds, id] = CODE.exec(code) ?? []
+  if (id === undefined) return undefined
+  const expiry = Number(seconds)
+  const dashboardToken = credentials.signingKey()
+  if (expiry * 1000 <= now || !isSame(code, signedCode(dashboardToken, expiry, id))) return undefined
+  // Used codes are listed with the logged-out sessions, because that list survives a restart and a full disk.
+  if (credentials.endedSessions().includes(id)) return undefined
+  credentials.endSession(id, expiry * 1000)
+  return credentials.tokens().find(({hash}) => hash === hashOf(dashboardToken))
+}
+
+function signedCode(key: string, expiry: number, id: string): string {
+  return `${expiry}-${id}${createHmac('sha256', key).update(`login ${expiry} ${id}`).digest('base64url')}`
+}

@@ -1,0 +1,67 @@
+import type {Context} from 'hono'
+
+import {LOGIN_SCRIPT, LOGIN_STYLE, LoginPage, type LoginForm} from '../pages/login.js'
+import {formOf} from '../request.js'
+import {hashOf} from './scopes.js'
+import {withoutSession} from './sessions.js'
+
+/** A secret that a browser offers in the login form or in a link. */
+export interface LoginAttempt {
+  /** A token, or the code of a login link. */
+  readonly secret: string
+  readonly isLoginLink: boolean
+  /** Path and query of the page to open after the login. */
+  readonly next: string
+  /**
+   * True if the browser must first post the secret from a page of the dashboard. Link previews then cannot use up a login link. And
+   * after a click on another website, browsers would withhold the new `SameSite=Strict` cookie from a direct redirect.
+   */
+  readonly needsPost: boolean
+}
+
+export const contentPolicy = (style: string, script = style): string =>
+  `default-src 'none'; script-src ${script}; style-src ${style}; font-src data:; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'`
+
+/** Returns the login attempt in a request; undefined if the request is not a login. */
+export async function loginAttemptOf(c: Context): Promise<LoginAttempt | undefined> {
+  if (c.req.method === 'POST' && c.req.path === '/login') {
+    const {next = '/', token = ''} = await formOf(c)
+    // The form also accepts a pasted login link.
+    const code = /[?&]login=([\w-]+)/.exec(token)?.[1]
+    return {secret: code ?? token.trim(), isLoginLink: code !== undefined, next: localPage(next), needsPost: false}
+  }
+
+  const {login: code, token} = c.req.query()
+  const secret = code ?? token?.trim()
+  if (c.req.method !== 'GET' || secret === undefined) return undefined
+  const isLoginLink = code !== undefined
+  return {secret, isLoginLink, next: requestedPage(c), needsPost: isLoginLink || mayBeCrossSite(c)}
+}
+
+/** Returns the page to open after a login that interrupted this request. */
+export function requestedPage(c: Context): string {
+  return c.req.method === 'GET' ? localPage(c.req.url) : '/'
+}
+
+/** Responds with the login page. */
+export function showLogin(c: Context, form: LoginForm): Response | Promise<Response> {
+  const policy = contentPolicy(`'sha256-${hashOf(LOGIN_STYLE)}'`, `'sha256-${hashOf(LOGIN_SCRIPT)}'`)
+  c.header('Content-Security-Policy', policy)
+  return c.html(<LoginPage {...form} />, form.secret === undefined ? 401 : 200)
+}
+
+/** Reduces an untrusted URL to a path and query on this server, without a session path or secrets. */
+function localPage(address: string): string {
+  const base = 'http://localhost'
+  const url = new URL(URL.canParse(address, base) ? address : '/', base)
+  url.searchParams.delete('login')
+  url.searchParams.delete('token')
+  const path = withoutSession(url.pathname)
+  return path === '/login' || !path.startsWith('/') ? '/' : path + url.search
+}
+
+/** Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost. Without the header, any page load may come from another site. */
+function mayBeCrossSite(c: Context): boolean {
+  const site = c.req.header('Sec-Fetch-Site')
+  return site === undefined ? (c.req.header('Accept') ?? '').includes('text/html') : site === 'cross-site'
+}

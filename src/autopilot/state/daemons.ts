@@ -1,0 +1,95 @@
+import {ok, type Result} from 'neverthrow'
+
+import {fail, type Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {parseJson, type Database} from './database.js'
+import {holder, isAlive} from './holder.js'
+
+/** Where a running daemon serves its dashboard. */
+export interface DashboardAddress {
+  /** Base URLs without a trailing slash, e.g. `http://127.0.0.1:8417`. */
+  readonly urls: readonly string[]
+  /** SHA-256 fingerprint of the TLS certificate. Absent for plain HTTP. */
+  readonly fingerprint?: string | undefined
+}
+
+export interface RunningDaemon {
+  readonly processId: number
+  /** Path of the daemon's config file. */
+  readonly file: string
+  /** Undefined until the daemon has opened its port. */
+  readonly dashboard: DashboardAddress | undefined
+}
+
+/** Records the daemon of a state database. A record counts only while its process is alive, so a crash leaves no stale lock. */
+export class DaemonRecords {
+  constructor(
+    private readonly database: Database,
+    private readonly processId: number,
+  ) {}
+
+  /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
+  register(file: string): Result<void, Failure> {
+    return this.database.transaction(() => {
+      const [other] = this.#running()
+      if (other !== undefined) return alreadyRunning(other, file)
+      this.database.run('delete from daemons')
+      this.database.put('daemons', {holder: holder(this.processId), file})
+      return ok(undefined)
+    })
+  }
+
+  /** Records the dashboard address of this process. Writes nothing if the address is unchanged. */
+  setDashboard(address: DashboardAddress): void {
+    const json = JSON.stringify(address)
+    const sql = 'update daemons set dashboard = ? where holder = ? and dashboard is not ?'
+    this.database.run(sql, json, holder(this.processId), json)
+  }
+
+  unregister(): void {
+    this.database.run('delete from daemons where holder = ?', holder(this.processId))
+  }
+
+  /** Returns the daemon that runs a config file; undefined if there is none on this machine. */
+  find(file: string): RunningDaemon | undefined {
+    return this.#running().find((daemon) => daemon.file === file)
+  }
+
+  #running(): RunningDaemon[] {
+    const rows = this.database.all('select * from daemons').filter((row) => isAlive(String(row['holder'])))
+    return rows.map((row) => ({
+      processId: Number.parseInt(String(row['holder']), 10),
+      file: String(row['file']),
+      dashboard: parseJson<DashboardAddress>(row['dashboard']),
+    }))
+  }
+}
+
+/**
+ * Returns the dashboard's base URL, without a trailing slash or a login: `dashboard.url` from the config file, or else the address
+ * of the running daemon, which may be a loopback address. Returns undefined if neither is known.
+ */
+export function dashboardBaseUrl(autopilot: {
+  readonly settings: {readonly file: string; readonly dashboardUrl?: string}
+  readonly state: {readonly daemons: DaemonRecords}
+}): string | undefined {
+  const {settings, state} = autopilot
+  return settings.dashboardUrl ?? state.daemons.find(settings.file)?.dashboard?.urls[0]
+}
+
+function alreadyRunning({dashboard, file, processId}: RunningDaemon, requestedFile: string): Result<never, Failure> {
+  const url = dashboard?.urls[0]
+  const identity = url === undefined ? `process ${processId}` : `process ${processId}, dashboard at ${url}`
+  const details = {processId, file, url}
+  if (file === requestedFile) {
+    return fail('conflict', `the autopilot daemon is already running (${identity})`, {
+      hint: 'Stop that daemon before you start another. To log in to its dashboard: homelab autopilot dashboard',
+      details,
+    })
+  }
+
+  return fail('conflict', `the daemon for ${file} already uses this state folder (${identity})`, {
+    hint: `Stop that daemon, or set a separate state_dir in ${shellWord(requestedFile)}`,
+    details,
+  })
+}

@@ -13,10 +13,12 @@ import type {AutopilotSettings, DestinationSettings} from './settings/settings.j
 import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
 
-/** `read` never creates a backup folder or the signing key. `create` does so for the first backup. */
+/**
+ * Whether a command may create backup folders and the signing key: `create` may (for the first backup), `read` may not.
+ */
 export type FolderUse = 'create' | 'read'
 
-/** Everything that an `Autopilot` works with. */
+/** The settings, databases, programs and connections that an `Autopilot` instance depends on. */
 export interface Installation {
   readonly settings: AutopilotSettings
   readonly state: AutopilotState
@@ -26,45 +28,50 @@ export interface Installation {
   readonly drivers: new (autopilot: Autopilot) => Drivers
   /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
   readonly cacheFolder?: string
-  /** Folder with the state database, and with the records that undo restores. */
+  /** Folder that holds the state database and the records needed to undo a restore. */
   readonly stateFolder?: string
   /** Folder in which processes share the progress of their transfers. */
   readonly progressFolder?: string
   /** Called once per second while transfers are running, and with an empty list after the last one. */
   readonly onProgress?: (transfers: readonly TransferStatus[]) => void
-  /** The `--file` for commands in alerts. Absent if the config file is at a default path. */
+  /** The `--file` value to add to commands suggested in alerts. Absent if the config file is at a default path. */
   readonly customFile?: string
   readonly programs: Programs
-  /** Variables for restic alone: the logins of storages in the cloud. */
+  /** Environment variables that only restic receives, such as cloud storage credentials. */
   readonly storageVariables?: Readonly<Record<string, string>>
-  /** File with the key that signs backups of files; absent if they are not signed. */
+  /** Path of the key that signs file backups. Absent if backups are not signed. */
   readonly keyFile?: string
-  /** Set during a recovery after a break-in. Scans then show only the backups from before it. */
+  /** Set during a recovery after a break-in, so that scans show only backups made before the break-in. */
   readonly cutoff?: Cutoff
   readonly timing: Timing
   readonly signal: AbortSignal
   readonly folderUse: FolderUse
   /** Collects the recovery bundle for a destination. Absent if no bundles are stored. */
   readonly bundle?: (autopilot: Autopilot, destination: DestinationSettings) => Promise<Result<BundleContent, Failure>>
-  /** Compares the privileges of a deployed autopilot with its needs. Undefined for other logins, and if the cluster is unreachable. */
+  /**
+   * Returns a finding for each privilege that a deployed autopilot lacks. Returns undefined if the autopilot is not
+   * deployed or the cluster is unreachable.
+   */
   readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
-  /** Opens a new connection to the cluster of the autopilot file. */
+  /** Opens a new connection to the cluster named in the config file. */
   connect(): Promise<Result<Pve, Failure>>
-  /** User or API token for the cluster. */
+  /** Returns the name of the user or API token that logs in to the cluster. */
   login(): Promise<string>
-  /** SSH settings of the nodes, for everything that the API does not offer. */
+  /** Returns the SSH settings for the nodes. SSH is used for operations that the Proxmox API does not offer. */
   ssh(): Promise<SshSettings | undefined>
   waitOptions(timeoutMs: number): WaitOptions
 }
 
-/** One installation of the autopilot: its file, state, programs, clock and cluster. Its parts get them from here, as services do from `Pve`. */
+/** The dependency container of the autopilot. Modules get the settings, state, programs, clock and cluster from it. */
 export class Autopilot {
   readonly #parts = new Map<unknown, unknown>()
   #cluster: Promise<Result<Pve, Failure>> | undefined
   #installation: Installation
-  /** Why the autopilot file, which was changed, is not used; empty if it is. Absent in commands that do not watch it. */
+  /**
+   * Why the edited config file was rejected, or empty if it was loaded. Absent in commands that do not watch the file.
+   */
   fileProblem: string | undefined
-  /** Why the last heartbeat has not arrived; empty if it has. Absent before the first one. */
+  /** Why the last heartbeat request failed, or empty if it succeeded. Absent before the first heartbeat. */
   heartbeatProblem: string | undefined
 
   constructor(installation: Installation) {
@@ -107,7 +114,7 @@ export class Autopilot {
     return this.installation.signal
   }
 
-  /** Returns a part of the autopilot, which is created on first use. */
+  /** Returns the shared instance of a class, creating the instance on first use. */
   part<T>(type: new (autopilot: Autopilot) => T): T {
     const known = this.#parts.get(type) as T | undefined
     const part = known ?? new type(this)
@@ -115,7 +122,7 @@ export class Autopilot {
     return part
   }
 
-  /** Returns the cluster of the autopilot file. All parts share one connection; after a failure, the next call tries again. */
+  /** Returns the shared connection to the cluster. If connecting fails, the next call tries again. */
   async cluster(): Promise<Result<Pve, Failure>> {
     this.#cluster ??= this.installation.connect()
     const connected = await this.#cluster
@@ -123,7 +130,9 @@ export class Autopilot {
     return connected
   }
 
-  /** Puts changed settings in force. Runs in progress keep the former ones, because they have their own object. */
+  /**
+   * Switches to reloaded settings. Runs in progress keep the old settings, because each run has its own `Autopilot`.
+   */
   change({installation}: Autopilot): void {
     this.#installation = installation
     this.#parts.clear()
@@ -131,8 +140,8 @@ export class Autopilot {
   }
 
   /**
-   * Returns a new object for the same installation, which checks everything again: since the last run, the disk for backups may
-   * have been unmounted, or the cluster upgraded.
+   * Returns a new `Autopilot` with the same settings and nothing cached. Each run needs one, because the backup disk
+   * may have been unmounted or the cluster upgraded since the previous run.
    */
   anew(): Autopilot {
     return new Autopilot(this.installation)

@@ -116,7 +116,7 @@ describeAsRoot('the applications of an Unraid server', function () {
     await lab.homelab('backup run wiki')
     docker.publish('vpn', release(3))
     const {stderr, stdout} = await lab.homelab('update wiki', 6)
-    expect(stdout + stderr).to.contain('it would lose its files in /pages')
+    expect(stdout + stderr).to.contain('the container would lose its files in /pages')
 
     server.run('docker rm --force --volumes wiki')
     expect((await lab.homelab('backup restore wiki --in-place --yes')).stderr).to.contain('it has an anonymous volume')

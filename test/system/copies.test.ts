@@ -204,7 +204,9 @@ describe('copies', () => {
     for (let night = 0; night < 3; night++) {
       const {result} = await lab.run('backup', 'run')
       expect(result.results[0].copies).to.deep.equal([])
-      expect(result.results[0].warnings[0]).to.contain('usb is where the backups of photos are')
+      expect(result.results[0].warnings[0]).to.contain(
+        'cannot copy photos to usb: that destination already holds its backups',
+      )
     }
 
     expect((await lab.run('backup', 'list')).result.map(({place}: {place?: string}) => place)).to.have.length(3)
@@ -215,7 +217,9 @@ describe('copies', () => {
     ])
     const {result} = await lab.run('backup', 'run')
     expect(result.results[0].copies).to.deep.equal(['disk'])
-    expect(result.results[0].warnings.join()).to.contain('again is where the copies in disk of photos are')
+    expect(result.results[0].warnings.join()).to.contain(
+      'cannot copy photos to again: that destination already holds its copies in disk',
+    )
   })
 
   it('are not in the repository of the backups, however its address is written', async () => {
@@ -226,7 +230,7 @@ describe('copies', () => {
     for (let night = 0; night < 2; night++) {
       const {copies, warnings} = (await lab.run('backup', 'run')).result.results[0]
       expect(copies).to.deep.equal([])
-      expect(warnings[0]).to.contain('cloud is where the backups of photos are')
+      expect(warnings[0]).to.contain('cannot copy photos to cloud: that destination already holds its backups')
     }
 
     expect(await lab.copies()).to.deep.equal({cloud: 'missing'})
@@ -243,7 +247,9 @@ describe('copies', () => {
     lab.configure([lab.usb])
     expect(await lab.copies()).to.deep.equal({usb: 'missing'})
     const {result} = await lab.run('backup', 'copy')
-    expect(result.results[0].error.message).to.contain('usb is where the backups of photos are')
+    expect(result.results[0].error.message).to.contain(
+      'cannot copy photos to usb: that destination already holds its backups',
+    )
     // One shared file is enough, because retention could delete the original through a second mount.
     expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal([])
     fs.rmSync(lab.at('usb/photos'), {recursive: true, maxRetries: 10})

@@ -185,7 +185,7 @@ describeAsRoot('Compose projects', () => {
       expect(valueOf(await updates.available())).to.have.length(1)
       const second = valueOf(await updates.keep(RUN.replace('0330', '0430')))!
       valueOf(await updates.apply(RUN))
-      expect(await problemOf(updates)).to.equal('app has ended with exit code 3')
+      expect(await problemOf(updates)).to.equal('app exited with code 3')
       valueOf(await updates.rollBack(second))
       valueOf(await updates.probe())
       expect(await starts(folder, 4)).to.deep.equal(['1', '2', '3', '2'])

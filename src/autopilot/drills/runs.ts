@@ -8,17 +8,17 @@ import {limitOf, RestoreTests, type RestoreTestResult} from '../restore-tests/ru
 import {failureText, Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
 
 export interface DrillOptions extends RunOptions {
-  /** Asks a person to carry out a manual step. */
+  /** Asks the user to carry out a manual drill step. */
   ask(task: string): Promise<Result<ManualStep, Failure>>
 }
 
 export interface ManualStep {
   readonly done: boolean
-  /** Note of the person who carried out the step. */
+  /** A note from the user who carried out the step. */
   readonly finding?: string
 }
 
-/** The part of the plan that is recorded with each step. */
+/** The drill's name and time target, which are recorded with each step. */
 type Planned = Pick<Drill, 'name' | 'targetMs'>
 
 interface Practised extends Partial<Omit<RestoreTestResult, 'run' | 'seconds'>> {
@@ -32,8 +32,8 @@ interface Target {
 }
 
 /**
- * Runs that practise the loss of services: they restore services next to the originals in the order of their dependencies, and
- * ask people to carry out the manual steps.
+ * Runs disaster recovery drills: restores services next to the originals in dependency order, and asks the user to
+ * carry out the manual steps.
  */
 export class Drills extends Runs<Target, Practised, DrillOptions> {
   protected readonly kind = 'drill'
@@ -90,13 +90,13 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
       const asked = await ask(name)
       if (asked.isErr()) return err(asked.error)
       const {done, finding} = asked.value
-      if (!done) return fail('check-failed', finding ?? 'not possible')
+      if (!done) return fail('check-failed', finding ?? 'the manual step could not be completed')
       return ok({drill, seconds: (timing.now() - started) / 1000, ...defined({finding})})
     }
 
     const service = this.autopilot.settings.services.find((one) => one.name === name)
     if (service === undefined)
-      return fail('not-found', `service ${name} is not in ${this.autopilot.settings.file} any more`)
+      return fail('not-found', `service ${name} is no longer in ${this.autopilot.settings.file}`)
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
       ...tested,
       ...defined({finding: limitOf(tested)}),

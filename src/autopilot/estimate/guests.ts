@@ -9,8 +9,8 @@ import type {Inventory} from '../../services/lookup/inventory.js'
 import {Service} from '../../services/service.js'
 
 /**
- * Assumed size of a backup compared with the disk. Without a backup, it is unknown how much of the disk is used, and how well it
- * can be compressed.
+ * Assumed ratio of backup size to disk size for a guest without backups, whose disk usage and compressibility are
+ * unknown.
  */
 const ASSUMED_RATIO = 0.5
 
@@ -29,7 +29,7 @@ export class GuestSizes extends Service {
   private all: ReturnType<BackupInventoryService['list']> | undefined
 
   async read(service: ServiceSettings, intervalMs: number): Promise<Result<GuestNeed, Failure>> {
-    // With many guests, one list of all is much faster than one request for each.
+    // With many guests, listing all guests and backups once is much faster than one request per guest.
     this.guestList ??= this.cluster.current({})
     this.all ??= this.inventory.list()
     const guest = (await this.guestList).andThen(({guests}) => resolveGuest(guests, ...guestSelector(service)))
@@ -38,7 +38,7 @@ export class GuestSizes extends Service {
     if (listed.isErr()) return err(listed.error)
     const backups = listed.value.backups.filter(({vmid}) => vmid === guest.value.vmid).reverse()
     const times = backups.flatMap(({notes, time}) => (runIn(notes, service.name) === undefined ? [] : Date.parse(time)))
-    // Backups on a Proxmox Backup Server are ignored, because it reports the size of the disks.
+    // Ignore backups on a Proxmox Backup Server, because it reports the size of the disks instead of the space used.
     const archives = backups.filter(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
     const places = placesOf(
       archives.map(({time}) => Date.parse(time)),
@@ -50,7 +50,7 @@ export class GuestSizes extends Service {
     const archiveBytes = last ?? sizeBytes * ASSUMED_RATIO
     const distance = places.at(-1) ?? 0
     const growth = distance === 0 ? 0 : (archiveBytes - (first ?? archiveBytes)) / distance
-    // Only backups made by the autopilot count for this position.
+    // Count only the autopilot's own backups to find how many schedule intervals have passed since the first one.
     const place = Math.max(0, placesOf(times, intervalMs).at(-1) ?? 0)
     return ok({
       node: guest.value.node,

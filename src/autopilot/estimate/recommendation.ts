@@ -1,7 +1,7 @@
 import {formatSize} from '../../domain/text/size.js'
 import type {StorageUse} from '../catalog/forecast.js'
 
-/** Methods to store backups. The first two are for files, the others for guests. */
+/** The ways to store backups: `files` and `restic` for files, `vzdump` and `pbs` for guests. */
 export const METHODS = ['files', 'restic', 'vzdump', 'pbs'] as const
 export type Method = (typeof METHODS)[number]
 
@@ -19,14 +19,14 @@ export interface Recommendation {
 }
 
 /**
- * restic and Proxmox Backup Server are recommended if they need less than this share of the storage for archives. Otherwise
- * archives are preferred, because they are simpler.
+ * restic and Proxmox Backup Server are recommended only if they need less than this fraction of the space that archives
+ * need. Otherwise archives are preferred, because they are simpler.
  */
 const WORTH_SAVING = 0.7
 
 /**
- * Recommends methods to store backups.
- * @param disk the disk for backups of files, and the space available for them
+ * Recommends a storage method for file backups and one for guest backups.
+ * @param disk the disk for file backups, and the space available on it
  * @param used methods that are already configured
  */
 export function recommend(
@@ -63,15 +63,15 @@ function fileText(
   const least = choice === 'chunks' ? chunks : archives
   const condition = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
   if (disk !== undefined && least > disk.bytes)
-    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(least)}, but ${disk.path} has room for ${formatSize(disk.bytes)}.`
-  const room = disk === undefined ? '' : `; ${disk.path} has room for ${formatSize(disk.bytes)}`
+    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(least)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
+  const room = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
   return choice === 'chunks'
     ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${room}.`
-    : `Use archives for files: restic would save little, and any computer can read them${room}.`
+    : `Use archives for files: restic would save little space, and archives can be read on any machine${room}.`
 }
 
 function guestText(choice: Choice, [archives, chunks]: readonly [number, number], isUsed: boolean): string {
   return choice === 'chunks'
     ? `${isUsed ? 'Keep the' : 'Use a'} Proxmox Backup Server for guests: it needs about ${formatSize(chunks)} instead of ${formatSize(archives)}.`
-    : 'Use vzdump for guests: a Proxmox Backup Server would save little.'
+    : 'Use vzdump for guests: a Proxmox Backup Server would save little space.'
 }

@@ -2,21 +2,21 @@ import {formatSize} from '../../domain/text/size.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {Methods} from './recommendation.js'
 
-/** Where the backups of a guest go. */
+/** The Proxmox storage and node that receive a guest's backups. */
 export interface BackupPlace {
   readonly storage: string
   readonly node: string
 }
 
-/** Whether the backups of guests fit on a storage once the retention keeps its maximum number of them. */
+/** Needed and available space on a Proxmox storage once retention keeps the maximum number of guest backups. */
 export interface StorageRoom {
   readonly storage: string
-  /** Absent for shared storages. */
+  /** The node that the storage belongs to. Absent for shared storages. */
   readonly node?: string
   readonly neededBytes: number
-  /** Free space, together with that of the present backups. */
+  /** Free space on the storage, plus the space that the existing backups use. */
   readonly availableBytes: number
-  /** Absent if they fit. */
+  /** How many more bytes the storage would need. Absent if the backups fit. */
   readonly missingBytes?: number
 }
 
@@ -25,7 +25,7 @@ interface Placed extends Methods {
   readonly backups: {readonly now: number}
 }
 
-/** Compares what the backups of guests need with their storages. */
+/** Compares the space that guest backups will need with the space available on each storage. */
 export function roomOn(storages: readonly NodeStorage[], estimates: readonly Placed[]): StorageRoom[] {
   const rooms = new Map<string, StorageRoom>()
   for (const {backups, pbs, place, vzdump} of estimates) {
@@ -50,9 +50,9 @@ export function storageLabel({node, storage}: StorageRoom): string {
   return node === undefined ? storage : `${storage} on ${node}`
 }
 
-/** Returns a sentence about a storage that is too small for the backups. */
+/** Formats the warning that a storage is too small for the backups. */
 export function lackText(room: StorageRoom): string {
   const {availableBytes, missingBytes = 0, neededBytes} = room
   const where = storageLabel(room)
-  return `The backups will not fit on storage ${where}: they will need about ${formatSize(neededBytes)}, and it has room for ${formatSize(availableBytes)}. ${formatSize(missingBytes)} are missing: keep fewer backups, or use a larger storage.`
+  return `The backups will not fit on storage ${where}: they will need about ${formatSize(neededBytes)}, but only ${formatSize(availableBytes)} is available (${formatSize(missingBytes)} short). Keep fewer backups, or use a larger storage.`
 }

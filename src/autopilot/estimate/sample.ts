@@ -15,14 +15,20 @@ import type {Programs} from '../programs/program.js'
 
 const MIB = 2 ** 20
 const SAMPLE_BYTES = 256 * MIB
-/** For less data, the result would not be worth the seconds that restic takes to create a repository. */
+/**
+ * Minimum data size for a restic dry run. For less data, the estimate is not worth the seconds it takes to create a
+ * repository.
+ */
 const MIN_DRY_RUN_BYTES = 8 * MIB
-/** restic 0.14 has the compressed size only in its text: `Would add to the repository: 790.345 KiB (520.893 KiB stored)` */
+/**
+ * Matches the compressed size, which restic 0.14 prints only as text: `Would add to the repository: 790.345 KiB
+ * (520.893 KiB stored)`
+ */
 const STORED = /^Would add .*\(([\d.]+ \w+) stored\)/m
 
 /**
- * Measures on a sample how much smaller the data of a service gets in an archive and in restic. Without restic, both are equal.
- * Fails if the files cannot be read.
+ * Measures how well a sample of a service's data compresses in an archive and in restic. If restic is not installed,
+ * both ratios are equal. Fails with the source's failure if the files cannot be read.
  */
 export function measureRatios({programs, settings}: Autopilot, survey: Survey): Async<Present['ratios']> {
   return safeTry(async function* () {
@@ -39,7 +45,10 @@ export function measureRatios({programs, settings}: Autopilot, survey: Survey): 
   })
 }
 
-/** Returns the share of a sample that restic would store. The repository is a new one, so that none of the data is in it yet. */
+/**
+ * Returns the fraction of a sample that restic would store. Uses an empty repository, so that existing data does not
+ * skew the result.
+ */
 function dryRun(sample: Sample, programs: Programs): Async<number | undefined> {
   const repository = path.join(os.tmpdir(), `homelab-estimate-${randomUUID()}`)
   const env = {RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: randomUUID()}

@@ -21,20 +21,20 @@ export interface ServiceEstimate extends Methods {
   readonly type: string
   /** Current size of the data. */
   readonly sizeBytes: number
-  /** Number of backups now, and once the retention keeps its maximum. */
+  /** Number of backups now, and once retention keeps the maximum number. */
   readonly backups: {readonly now: number; readonly full: number}
   readonly changes: ChangeBasis
-  /** Only for guests. */
+  /** The storage and node that receive the backups. Only set for guests. */
   readonly place?: BackupPlace
 }
 
-/** The storage that the backups of all services need. */
+/** The estimated storage space for the backups of all services. */
 export interface StorageEstimate {
   readonly results: readonly TargetResult<ServiceEstimate>[]
   readonly total: Methods
-  /** The storages for backups of guests. */
+  /** Needed and available space on each Proxmox storage that holds guest backups. */
   readonly rooms: readonly StorageRoom[]
-  /** The folders and repositories. Absent if there are none. */
+  /** Space forecasts for the backup folders and restic repositories. Absent if there are none. */
   readonly destinations?: readonly DestinationForecast[]
   readonly recommendation?: Recommendation
 }
@@ -42,7 +42,10 @@ export interface StorageEstimate {
 export interface EstimateOptions {
   readonly signal: AbortSignal
   readonly onStart?: (service: string) => void
-  /** Read no file contents and list no backups. Data without a recorded backup then counts as incompressible. */
+  /**
+   * Skips reading file contents and listing backups. Data without a recorded backup is then assumed to be
+   * incompressible.
+   */
   readonly isQuick?: boolean
 }
 
@@ -56,7 +59,7 @@ export class StorageEstimates {
     return isInCluster(service) ? this.#guest(service) : this.#files(service, isQuick)
   }
 
-  /** Estimates services one after the other, because each estimate uses the disk and the processor fully. */
+  /** Estimates one service at a time, because a single estimate already saturates the disk and the CPU. */
   async all(
     services: readonly ServiceSettings[],
     {isQuick, onStart, signal}: EstimateOptions,
@@ -129,7 +132,7 @@ function fileNeed(autopilot: Autopilot, service: ServiceSettings, isQuick: boole
     const recorded = isQuick ? recordedNeed(autopilot, service) : undefined
     if (recorded !== undefined) return ok(recorded)
     const scanned = isQuick ? ok() : await scanTarget(autopilot, primaryTarget(autopilot.settings, service))
-    // The estimate also works before a backup folder is configured, as it helps to choose one.
+    // Ignore a missing backup folder: users run the estimate to decide which disk to configure.
     if (scanned.isErr() && scanned.error.kind !== 'config-invalid') return err(scanned.error)
 
     const survey = yield* autopilot.drivers.source(service).survey?.() ?? ok(undefined)

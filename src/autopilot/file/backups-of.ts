@@ -11,7 +11,10 @@ import type {RawBackup, RawCopy} from './schema.js'
 
 const DEFAULT_SCHEDULE = '03:30'
 const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
-/** Number of backups that are always kept. Without it, all backups would expire by their age if new ones fail for a long time. */
+/**
+ * Minimum number of backups that `retention_days` keeps, so that a long series of failed backups cannot expire them
+ * all.
+ */
 const LEAST_KEPT = 3
 
 export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
@@ -50,10 +53,10 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
   return days === undefined ? DEFAULT_RETENTION : {last: LEAST_KEPT, daily: days}
 }
 
-/** The keys of `backup` that also apply to its copies, unless these have their own. */
+/** The keys of `backup` that copy destinations inherit unless they set their own value. */
 const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
 
-/** Returns the further places for backups. */
+/** Returns the copy destinations from `backup.copies`, `backup.destinations` and the sync jobs. */
 export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[] {
   const {copies = [], destinations = []} = raw
   const others = destinations.map(({name, path, type, ...one}, at): RawCopy => ({
@@ -101,7 +104,7 @@ function syncJobs({proxmox_backup_server: source}: RawBackup) {
 const SYNC_KEYS = /^(?:name|place|schedule|target_datastore|target_server)$/
 const RESTIC_KEYS = /^(?:repository|environment_file)/
 
-/** Returns the keys of `backup` that the other ones make useless, and why. */
+/** Returns the keys of `backup` that have no effect because of other settings, each with the reason. */
 export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
   const ofJobs = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
@@ -112,16 +115,19 @@ export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: 
   const own = Object.keys(raw).flatMap((key) => {
     const why =
       !isRestic && RESTIC_KEYS.test(key)
-        ? 'it needs backend: restic'
+        ? 'it requires backend: restic'
         : key === 'retention_days' && raw.retention !== undefined
-          ? 'retention says what is kept'
+          ? 'backup.retention overrides it'
           : undefined
     return why === undefined ? [] : [[`backup.${key}`, why] as const]
   })
   return [...own, ...ofJobs]
 }
 
-/** Returns the commands for copies between Proxmox Backup Servers, which only these servers can make. */
+/**
+ * Returns a warning for each sync job with the commands that set it up. Sync jobs run on the Proxmox Backup Server, so
+ * the autopilot cannot create them.
+ */
 export function syncCommands(raw: RawBackup = {}): string[] {
   const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}
   return syncJobs(raw).map(({name, schedule, target}, index) => {
@@ -156,6 +162,6 @@ export function syncCommands(raw: RawBackup = {}): string[] {
       '--username',
       'USER@pbs',
     ])
-    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server; run once on ${target.server}: ${there.join(' && ')}; its copies are unknown until the cluster can see them: ${here}`
+    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server. Run once on ${target.server}: ${there.join(' && ')}. To let the autopilot see the copies, add that server to the cluster: ${here}`
   })
 }

@@ -18,7 +18,7 @@ const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? v
 
 const SECRETS = [...new Set(['password', 'repository_password', ...CHANNEL_SECRETS])]
 
-/** Checks rules that involve several keys of the file, which its schema cannot express. */
+/** Checks the config file against rules that involve several keys, which the schema cannot express. */
 export function checkFile(value: unknown): Finding[] {
   const file = fieldsOf(value)
   const global = fieldsOf(file['global'])
@@ -26,7 +26,7 @@ export function checkFile(value: unknown): Finding[] {
     .filter((key) => key in file)
     .map((key): Finding => ({
       path: ['global', key],
-      message: `is also at the top level`,
+      message: `is also set at the top level`,
       remedy: `keep one of the two`,
     }))
   return [
@@ -47,7 +47,7 @@ export function checkFile(value: unknown): Finding[] {
   ]
 }
 
-/** `hypervisor_host` must not contradict another way to name the cluster. */
+/** Reports `hypervisor_host` if the config file also sets `hypervisor.host` or `hypervisor.context`. */
 function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
@@ -55,7 +55,7 @@ function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Findin
   return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep one of the two'}]
 }
 
-/** Finds guests that are updated by two services. Undoing the update of one would also undo that of the other. */
+/** Finds guests that two services update. Rolling back one service's update would also roll back the other's. */
 function twiceUpdated(services: readonly Fields[], at: readonly PropertyKey[]): Finding[] {
   return services.flatMap((service, index) => {
     const {update, vmid} = service
@@ -65,8 +65,8 @@ function twiceUpdated(services: readonly Fields[], at: readonly PropertyKey[]): 
       : [
           {
             path: [...at, 'services', index, 'update'],
-            message: `is a second one for VMID ${String(vmid)}, which ${String(first?.['name'])} has`,
-            remedy: 'keep one of them',
+            message: `conflicts with the service ${String(first?.['name'])}, which also updates VMID ${String(vmid)}`,
+            remedy: 'remove update from one of the two services',
           },
         ]
   })
@@ -109,8 +109,10 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     const isMissing = !('command' in check)
     findings.push({
       path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
-      message: isMissing ? 'is missing' : 'is a second command',
-      remedy: isMissing ? 'add a command that succeeds if all is well' : 'keep one of them',
+      message: isMissing ? 'is missing' : 'cannot be used with command',
+      remedy: isMissing
+        ? 'add a command that exits with 0 when the service is healthy'
+        : 'keep either command or script',
     })
   }
 
@@ -119,20 +121,24 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
 
   const update = fieldsOf(service['update'])
   if (update['strategy'] === 'script' && !('command' in update))
-    findings.push({path: [...at, 'update', 'command'], message: 'is missing', remedy: 'add the program that updates'})
+    findings.push({
+      path: [...at, 'update', 'command'],
+      message: 'is missing',
+      remedy: 'add the command that installs the update',
+    })
   if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
     const remedy = 'use type: lxc, or strategy: script'
     findings.push({path: [...at, 'update', 'strategy'], message: 'helper-script needs a Proxmox container', remedy})
   }
 
   if (update['strategy'] === 'compose' && kind !== compose) {
-    const remedy = 'use type: docker with the folder of the project'
+    const remedy = 'use type: docker with the folder of the Compose project'
     findings.push({path: [...at, 'update', 'strategy'], message: 'compose needs a Compose project', remedy})
   }
 
   if (update['strategy'] === 'unraid' && (kind !== compose || !('container' in service))) {
     const remedy = 'use type: docker with container: NAME, or strategy: compose for a Compose project'
-    findings.push({path: [...at, 'update', 'strategy'], message: 'unraid needs a container', remedy})
+    findings.push({path: [...at, 'update', 'strategy'], message: 'unraid needs a Docker container', remedy})
   }
 
   if (kind === compose && 'container' in service) findings.push(...checkContainer(service, at))
@@ -157,18 +163,18 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
     findings.push({
       path: [...at, 'path'],
       message: 'is missing',
-      remedy: `add the path of the data${hasDump ? ', or server' : ''}`,
+      remedy: `add the path of the database files${hasDump ? ', or set server' : ''}`,
     })
   if ((engine === 'mongodb' || engine === 'other') && !('consistency' in service))
     findings.push({
       path: [...at, 'engine'],
-      message: `${engine} has no dump`,
+      message: `${engine} databases cannot be dumped`,
       remedy: 'add consistency: pause to the service',
     })
   return findings
 }
 
-/** Finds the settings that need a Compose project in a service for a single container. */
+/** Finds settings that need a Compose project but are set on a single-container service. */
 function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] {
   const findings: Finding[] = ['compose', 'project']
     .filter((key) => key in service)
@@ -184,7 +190,7 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] 
   return findings
 }
 
-/** Returns the settings that only other kinds of services have, and what to do instead. */
+/** Returns the keys of a service that belong to other service types, each with a suggested fix. */
 function foreignSettings(service: Fields, {settings, withoutFiles = ''}: ServiceKind) {
   return Object.keys(service).flatMap((key) => {
     const types = SERVICES.filter((kind) => key in kind.settings).map((kind) => `type: ${kind.type}`)
@@ -193,7 +199,10 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
   })
 }
 
-/** Checks the required settings of a channel. The schema cannot require secrets, because each has several possible keys. */
+/**
+ * Checks that a notification channel has its required settings. The schema cannot require a secret, because any of
+ * several keys can supply it.
+ */
 function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
   const {format = channel['type'], type} = channel
   const kind = CHANNELS.find((one) => one.type === format) ?? CHANNELS.find((one) => one.type === type)
@@ -205,17 +214,20 @@ function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
         : [{path: [...at, name], message: 'is missing', remedy: `add ${name}, or ${name}_command`}]
     }
 
-    // Channels with the former `type: webhook` and a `format` may lack settings that the present type requires.
+    // The legacy syntax (`type: webhook` with a `format`) skips the schema of the actual channel type, so check its
+    // required settings here.
     return format === type || name in channel || setting.safeParse(undefined).success
       ? []
-      : [{path: [...at, name], message: 'is missing', remedy: 'add it'}]
+      : [{path: [...at, name], message: 'is missing', remedy: `add ${name} to the channel`}]
   })
 }
 
-/** Keys with shell commands, or with options of plugins. They may contain variables. */
+/** Config keys that hold shell commands or plugin options, in which `${NAME}` variables are allowed. */
 const SHELL_KEYS = /^(?:check|command|options|post|pre|script|undo|.*_command)$/
 
-/** Finds variables such as `${NAME}`. Other tools replace them, but here they would be used literally, e.g. as an address. */
+/**
+ * Finds `${NAME}` variables in config values. Other tools expand them, but the autopilot would use the text literally.
+ */
 function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
   if (typeof value === 'string') {
     const [, name] = /\$\{(\w+)\}/.exec(value) ?? []
@@ -225,8 +237,8 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[]
       : [
           {
             path: at,
-            message: `contains \${${name}}, which is not filled in`,
-            remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'write the value itself',
+            message: `contains \${${name}}, but variables are not expanded`,
+            remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'replace the variable with its value',
           },
         ]
   }
@@ -237,7 +249,7 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[]
   )
 }
 
-/** Finds secrets that are given in several ways, e.g. as text and as a file. */
+/** Finds secrets that have more than one source, such as both `password` and `password_file`. */
 function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
   if (Array.isArray(value)) return value.flatMap((item, index) => secretFindings(item, [...at, index]))
   const fields = fieldsOf(value)
@@ -249,7 +261,7 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
       if (second === undefined) return []
       return [{path: [...at, second], message: `is a second source for ${name}`, remedy: 'keep one of them'}]
     }),
-    // The options of a plugin are skipped, because these names may have another meaning there.
+    // Skip plugin options, because a key such as `password` may mean something else to a plugin.
     ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),
   ]
 }

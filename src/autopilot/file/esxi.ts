@@ -42,11 +42,15 @@ interface RawVm {
 export function esxiHostOf(raw: RawEsxiHost, reading: Reading): EsxiHost {
   const {address, fingerprint, name, user = 'root'} = raw
   const password =
-    secretOf(raw, 'password', reading) ?? (() => errAsync(failure('config-invalid', `${name} has no password`)))
+    secretOf(raw, 'password', reading) ??
+    (() => errAsync(failure('config-invalid', `the ESXi host ${name} has no password`)))
   return {name, address, user, password, ...defined({fingerprint})}
 }
 
-/** Returns the VM of a service; undefined for other types, and if its host is not declared. */
+/**
+ * Returns the ESXi VM settings of a service. Returns undefined for other service types, or if the host is not in
+ * `esxi_hosts`.
+ */
 export function esxiVmOf(service: RawVm, hosts: readonly EsxiHost[]): EsxiVmSettings | undefined {
   const {
     backup_mode: backupMode = 'snapshot',
@@ -65,14 +69,19 @@ function hostFor<T extends {readonly name: string}>({esxi_host: wanted}: RawVm, 
   return hosts.find(({name}) => name === wanted)
 }
 
-/** Checks the hosts, and the references to them. The services may be in other files than the hosts. */
+/**
+ * Validates `esxi_hosts` and the services that refer to them. The services may come from other files in `services.d`.
+ */
 export function esxiProblems(hosts: readonly RawEsxiHost[], services: readonly RawVm[]): Omit<Problem, 'file'>[] {
   const names = hosts.map(({name}) => name)
   const passwordKeys = ['password', ...SECRET_SOURCES.map((source) => `password_${source}`)]
   const problems: Omit<Problem, 'file'>[] = []
   for (const [index, host] of hosts.entries()) {
     if (names.indexOf(host.name) !== index)
-      problems.push({message: `there are two ESXi hosts named ${host.name}`, remedy: 'rename one in esxi_hosts'})
+      problems.push({
+        message: `there are two ESXi hosts named ${host.name}`,
+        remedy: 'rename one of them in esxi_hosts',
+      })
     if (!passwordKeys.some((key) => key in host))
       problems.push({message: `the ESXi host ${host.name} has no password`, remedy: 'add password_file in esxi_hosts'})
   }

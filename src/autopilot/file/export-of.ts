@@ -3,7 +3,7 @@ import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../settin
 import {CLUSTER_EXPORT, isInCluster, storesFiles} from '../settings/target.js'
 
 /**
- * Returns the service under which the exports of the cluster are stored.
+ * Returns the internal service under which the cluster exports are stored.
  * @param stateFolder holds the exports if the primary destination cannot store files
  */
 export function exportService(settings: AutopilotSettings, stateFolder: string): ServiceSettings {
@@ -15,7 +15,7 @@ export function exportService(settings: AutopilotSettings, stateFolder: string):
   return {...service, primary}
 }
 
-/** Without another setting for guests, `root` selects a Proxmox storage by its path, which need not exist on this machine. */
+/** True if `backup.root` may be the path of a Proxmox storage on the nodes, and so need not exist on this machine. */
 function mayBeOnNodes({backup, guests, services}: AutopilotSettings): boolean {
   if ((backup.repository ?? backup.storage ?? backup.server ?? backup.path) !== undefined) return false
   const stored = services.filter((service) => service.backup)

@@ -9,8 +9,8 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {RawCommon, RawService} from './schema.js'
 
 /**
- * Divides the guests for `guests: all`. Every existing guest is either in `listed`, under the name of its service in the config
- * file, or in `unlisted`, unless `except` excludes it. `unlisted` also has the deleted guests.
+ * Splits the cluster's guests for `guests: all`. `listed` has the guests with a service in the config file, by service
+ * name. `unlisted` has all other guests, including deleted ones, unless `except` excludes them.
  */
 export function guestServices(
   known: readonly KnownGuest[],
@@ -30,16 +30,16 @@ export function leftOut(except: RawCommon['except'] = []): (guest: SelectedGuest
   return parseExcept(except.map(String)).unwrapOr(() => false)
 }
 
-/** Returns a warning for each name or VMID to leave out that no guest has, because it may be misspelt. */
+/** Returns a warning for each name or VMID in `except` that matches no guest, because it may be a typo. */
 export function unusedExcept(known: readonly KnownGuest[], {except = []}: Pick<RawCommon, 'except'>): string[] {
   const isUsed = (text: string): boolean => known.some((guest) => parseExcept([text]).unwrapOr(() => true)(guest))
   return except
     .map(String)
     .filter((text) => !/[=~]/.test(text) && !isUsed(text))
-    .map((text) => `except names ${text}, but no guest is called that`)
+    .map((text) => `except lists ${text}, but no guest has that name or VMID`)
 }
 
-/** Returns the service for a guest, as it would be in the file. */
+/** Returns the config file entry that is implied for a guest by `guests: all`. */
 export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): RawService {
   return {
     name: service,
@@ -50,7 +50,7 @@ export function serviceFor({hasRun, isGone, service, type, vmid}: KnownGuest): R
   }
 }
 
-/** Returns what only the cluster knows of a service. */
+/** Returns the service settings that come from the cluster: the guest's new name, or the fact that it was deleted. */
 export function knownOf(
   name: string,
   guests: readonly KnownGuest[],

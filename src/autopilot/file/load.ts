@@ -39,15 +39,15 @@ export interface AutopilotOptions {
   readonly file: string | undefined
   readonly timeZone: string
   readonly signal: AbortSignal
-  /** Text to check instead of that of the file. */
+  /** Text to validate instead of the contents of the config file. */
   readonly text?: string
   /** The guests of the cluster, for `guests: all`; absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
-  /** Called if the file in the current folder is ignored, because it was not approved. */
+  /** Called when the config file in the current folder is ignored because the user has not approved it. */
   readonly onUnapproved: (file: string) => void
 }
 
-/** Returns the path at which `autopilot init` creates the file. */
+/** Returns the path at which `autopilot init` creates the config file. */
 export function newAutopilotFile(environment: AppEnvironment, file: string | undefined): string {
   const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
   return named === undefined
@@ -55,29 +55,32 @@ export function newAutopilotFile(environment: AppEnvironment, file: string | und
     : path.resolve(environment.cwd, named)
 }
 
-/** The signing key, relative to the config folder. */
+/** Path of the signing key, relative to the config folder. */
 export const SIGNING_KEY = 'secrets/backup-key'
 
-/** Returns the folder with the working configs of recoveries. */
+/** Returns the folder for the temporary config files that `autopilot recover` works with. */
 export function recoveryFolder(environment: AppEnvironment): string {
   return path.join(stateFolder(environment), 'recovery')
 }
 
-/** Returns the path of the signing key for a config file. The working config of a recovery has the recovered key next to it. */
+/**
+ * Returns the path of the signing key for a config file. During a recovery, the recovered key is next to the temporary
+ * config file.
+ */
 export function signingKeyFile(environment: AppEnvironment, file: string): string {
   const isRecovery = file.startsWith(`${recoveryFolder(environment)}${path.sep}`)
   return path.join(isRecovery ? path.dirname(file) : configFolder(environment), SIGNING_KEY)
 }
 
-/** True if commands look for a config file at this path without `--file`. */
+/** True if commands find a config file at this path without `--file`. */
 export function isDefaultFile(environment: AppEnvironment, file: string): boolean {
   return [configFolder(environment), SYSTEM_FOLDER].some((folder) => file === path.join(folder, AUTOPILOT_FILE))
 }
 
 /**
- * Writes an autopilot file. If it replaces another text, that is kept next to it.
+ * Writes the config file. If the contents change, the previous version is saved next to it as a `.bak` file.
  * @param now ms since 1970
- * @returns the path of the former text
+ * @returns the path of the `.bak` file, if one was written
  */
 export function writeAutopilotFile(
   file: string,
@@ -99,14 +102,17 @@ export function writeAutopilotFile(
   return former
 }
 
-/** Returns the text of an autopilot file; undefined if there is none. */
+/** Returns the contents of a config file, or undefined if the file does not exist. */
 export function existingText(file: string): string | undefined {
   return fs.existsSync(file) ? decodeText(fs.readFileSync(file), file).unwrapOr('') : undefined
 }
 
 /**
- * Reads the autopilot file and the files in `services.d` next to it. Reports the problems of all files together.
- * An approved project is read in its approved version, even if it has changed since.
+ * Loads the config file and the files in `services.d` next to it. An approved project is read in its approved version,
+ * even if it has changed since.
+ * Fails with `not-found` if there is no approved or default config file, and with `config-invalid`, listing the
+ * problems of all files, if one is unreadable or invalid. Passes on the failure if the approved version cannot be
+ * located.
  */
 export function loadAutopilot(
   environment: AppEnvironment,
@@ -131,7 +137,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
         crossChecks,
       }),
     )
-  // A new text will be written with the right permissions.
+  // Skip the permission check for text that is not saved yet, because saving sets safe permissions.
   const main = parse(checkFile).andThen((raw) =>
     options.text === undefined ? secretly(file.value, raw, environment) : ok(raw),
   )
@@ -159,17 +165,21 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const isExported = listed.isExportEnabled && (listed.monitoring.cluster || hasFiles)
   const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
   const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
-  // Which guests there are can change at any time, and must not make the file invalid.
+  // With `guests: all`, unknown service names are only warnings: deleting a guest must not make the config file
+  // invalid.
   const areAll = settings.guests === undefined
   const twice = repeated(settings.services.map(({name}) => name))
-  // The place of the backups themselves has a name as well.
+  // The primary destination is named `backup`, so no copy destination may use that name.
   const places = repeated(['backup', ...settings.copies.map(({name}) => name)])
   const top = {...main.value.global, ...main.value}
   const written = [...(top.services ?? []), ...more.flatMap((services) => services.unwrapOr([]))]
   const crossed = [
     ...esxiProblems(top.esxi_hosts ?? [], written),
     ...twice.map((name) => ({message: `there are two services named ${name}`, remedy: remedyForTwo(name, options)})),
-    ...places.map((name) => ({message: `there are two places named ${name}`, remedy: 'rename one in backup.copies'})),
+    ...places.map((name) => ({
+      message: `there are two destinations named ${name}`,
+      remedy: 'rename one of them in backup.copies',
+    })),
     ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
       message,
       remedy: 'correct depends_on',
@@ -178,7 +188,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   ]
   const list = [...(main.value.drills === undefined ? ['global'] : []), 'drills']
   const drills = drillProblems(settings, areAll).map((one) => ({...one, path: [...list, ...one.path]}))
-  // Parses the file again with these problems, because only the parser knows their line numbers.
+  // Parse the config file again to report the drill problems, because only the parser knows their line numbers.
   const located = drills.length === 0 ? undefined : parse(() => drills)
   const all = [
     ...crossed.map((one): Problem => ({file: file.value, ...one})),
@@ -192,18 +202,20 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...uncopied(settings), ...unused]})
 }
 
-/** Finds copies that would never be made, e.g. since a service was renamed. */
+/** Finds copy settings that would never produce a copy, for example because a service was renamed. */
 function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
   return copies.flatMap((place) => {
     const {repository, root, server, storage} = place.backup
     if ((repository ?? root ?? server ?? storage) === undefined)
-      return [`${place.name} has no root, repository or storage`]
+      return [`the destination ${place.name} has no root, repository or storage`]
     return (place.services ?? []).flatMap((name) => {
       const service = services.find((other) => other.name === name)
       if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
-        return [`${place.name} is for copies of ${name}, which is no service`]
+        return [`the destination ${place.name} lists ${name}, which is not a service`]
       const isPossible = service?.backup !== true || copyTargets({copies: [place]}, [service]).length > 0
-      return isPossible ? [] : [`${place.name} is for copies of ${name}, but its storage takes only guests`]
+      return isPossible
+        ? []
+        : [`the destination ${place.name} lists ${name}, but a Proxmox storage can only hold guest backups`]
     })
   })
 }
@@ -214,14 +226,24 @@ function repeated(names: readonly string[]): string[] {
 
 function remedyForTwo(name: string, {guests = []}: AutopilotOptions): string {
   const guest = guests.find(({isGone, service}) => service === name && !isGone)
-  return guest === undefined ? 'rename one of them' : `rename yours, because the other is ${guestLabel(guest)}`
+  return guest === undefined
+    ? 'rename one of them'
+    : `rename the service in the config file, because ${guestLabel(guest)} already uses that name`
 }
 
 function invalid(problems: readonly Problem[]): Failure {
-  return problemsFailure('config-invalid', 'autopilot file', problems, 'to check again: homelab autopilot validate')
+  return problemsFailure(
+    'config-invalid',
+    'autopilot config file',
+    problems,
+    'to check again: homelab autopilot validate',
+  )
 }
 
-/** Returns the path of the config file that commands use, without reading it. Fails with `not-found`. */
+/**
+ * Returns the path of the config file that commands use, without reading it. Fails with `not-found` if there is none,
+ * or only an unapproved one in the current folder.
+ */
 export function findAutopilotFile(
   environment: AppEnvironment,
   {file, onUnapproved}: Pick<AutopilotOptions, 'file' | 'onUnapproved'>,
@@ -238,14 +260,17 @@ export function findAutopilotFile(
   if (found === undefined) {
     return isThere
       ? fail('not-found', `${here} is not approved yet`, {hint: `To use it: homelab config trust ${shellWord(here)}`})
-      : fail('not-found', 'no autopilot file found', {hint: 'To create one: homelab autopilot init'})
+      : fail('not-found', 'no autopilot config file found', {hint: 'To create one: homelab autopilot init'})
   }
 
   if (isThere) onUnapproved(here)
   return ok(found)
 }
 
-/** Lets commands such as `runs` and `resume` use the config file of a recovery, until that has installed the real one. */
+/**
+ * Makes commands such as `runs` and `resume` use the temporary config file of a recovery until the real one is
+ * installed.
+ */
 export function rememberRecoveryFile(environment: AppEnvironment, file: string | undefined): void {
   const pointer = recoveryPointer(environment)
   if (file === undefined) return fs.rmSync(pointer, {force: true})
@@ -257,7 +282,10 @@ function recoveryPointer(environment: AppEnvironment): string {
   return path.join(stateFolder(environment), 'recovery-config-path')
 }
 
-/** @param source the approved copy of the file, or the file itself */
+/**
+ * Reads a config file after checking that other users cannot change it.
+ * @param source the approved copy of the file, or the file itself
+ */
 function read(file: string, source: string, {uid}: AppEnvironment): Result<string, Problem[]> {
   try {
     const problems = guardFile(fs.existsSync(file) ? file : source, uid)
@@ -291,7 +319,7 @@ function serviceFiles(file: string): string[] {
     .map((name) => path.join(folder, name))
 }
 
-/** Reads the services of a file in `services.d`, which contains one service, a list, or several documents. */
+/** Reads the services from a file in `services.d`, which may contain one service, a list, or several YAML documents. */
 function servicesIn(
   file: string,
   source: string,
@@ -327,11 +355,11 @@ const REMEDIES = dictionary<string>({
   read_back: 'use a share or a size per month, e.g. 25% or 50GB, or 0 for none',
   root: 'use an absolute path, e.g. /mnt/backups',
   schedule: 'use e.g. "03:30", "sun 03:30", "daily", or a cron line',
-  steps: 'use texts for what people do, and e.g. {restore: nextcloud}',
-  sqlite: 'use the name of a file, e.g. db.sqlite3',
+  steps: 'use plain text for a manual step, or e.g. {restore: nextcloud} for a restore',
+  sqlite: 'use a file name, e.g. db.sqlite3',
   state_dir: 'use an absolute path',
   timeout: 'use a duration, e.g. 10s',
-  timezone: 'use a name, e.g. Europe/Berlin',
+  timezone: 'use a time zone name, e.g. Europe/Berlin',
   uplink: 'use e.g. 1.1.1.1:443',
   url: 'use e.g. https://cloud.lan',
 })

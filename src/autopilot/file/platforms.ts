@@ -13,7 +13,7 @@ export function platformOf(service: RawService, services: readonly RawService[])
   return server && {...kindOf(server).platform!.storage, type: server.type, server: server.name}
 }
 
-/** `tower` and `root@tower` are the same machine. */
+/** Returns the host name of a service without the SSH user, so that `tower` and `root@tower` compare as equal. */
 function machineOf({host}: RawService): string {
   return addressOf(host === undefined ? undefined : hostOf(host))
     .replace(/^.*@/, '')

@@ -23,8 +23,8 @@ interface RawPlugin {
 }
 
 /**
- * Returns the plugin named in a part of the file.
- * @param own the plugin of the service, which is used if no other one is named
+ * Returns the plugin that a section of the config file names.
+ * @param own the plugin of the service, which is the default
  */
 export function pluginOf(
   {options, plugin, timeout = ''}: RawPlugin,
@@ -45,7 +45,7 @@ function findPlugin(name: string, {approved, file, uid}: Project): Result<string
   const beside = (config: string): string => path.join(path.dirname(config), FOLDER, name)
   return (approved?.locate() ?? ok(file)).andThen((source) => {
     if (problemsOf(beside(source), uid).length === 0) return ok(fs.realpathSync(beside(source)))
-    // The user can only repair the original.
+    // Report problems for the original plugin file, because the user cannot edit the approved copy.
     const problems = problemsOf(beside(file), uid)
     return err(problems.length === 0 ? changedSinceApproval(file) : invalid(problems))
   })
@@ -60,7 +60,10 @@ function problemsOf(file: string, uid: number | undefined): Problem[] {
   return isExecutable ? [] : [{file, message: 'is not executable', remedy: `chmod +x ${shellWord(file)}`}]
 }
 
-/** Checks all plugins, and reports their problems together. */
+/**
+ * Checks that all plugins can be run. Fails with `config-invalid`, listing each plugin that is missing, not executable
+ * or writable by other users.
+ */
 export function checkPlugins(plugins: readonly Plugin[]): Result<void, Failure> {
   const problems = plugins.flatMap((plugin) =>
     plugin.find().match(

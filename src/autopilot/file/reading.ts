@@ -11,7 +11,7 @@ import type {ReadSecret} from '../settings/settings.js'
 export interface Reading extends SecretEnvironment, Folders {
   readonly timeZone: string
   readonly approved?: ApprovedProject | undefined
-  /** Variables for commands that print a secret. */
+  /** Environment variables for the commands that print a secret, such as `password_command`. */
   readonly commandEnv?: SecretEnvironment['env']
 }
 
@@ -30,19 +30,25 @@ export function secretOf(raw: object, name: string, reading: Reading): ReadSecre
   return source && (() => resolveSecret(source, source.kind === 'command' ? {...reading, env: commandEnv} : reading))
 }
 
-/** Variables that name a file, e.g. SSL_CERT_FILE, RESTIC_CACERT, GOOGLE_APPLICATION_CREDENTIALS and RCLONE_CONFIG. */
+/** Matches environment variables that hold a file path, such as SSL_CERT_FILE, RESTIC_CACERT and RCLONE_CONFIG. */
 const PATHS = /_(?:CACERT|CERT|CONFIG|CREDENTIALS|FILE)$/
-/** `./file`, `../file`, and for these variables also `file`; nothing that is absolute or in a home folder. */
+/**
+ * True if a variable holds a relative path: `./file`, `../file`, or a bare `file` in a variable that is known to hold a
+ * path.
+ */
 const isRelative = (name: string, value: string): boolean =>
   /^\.{1,2}\//.test(value) || (PATHS.test(name) && /^[^/~]/.test(value))
 
-/** Returns a function that reads a file with variables, a line each: `NAME=value`. Relative paths begin in the folder of this file. */
+/**
+ * Returns a function that reads an environment file with one `NAME=value` per line. Relative paths in the values are
+ * resolved against the folder of that file.
+ */
 export function variablesOf(file: string, reading: Reading): () => Result<Readonly<Record<string, string>>, Failure> {
   const at = absolute(file, reading)
   return () =>
     readSecretFile(at, reading.uid).map((bytes) => {
       const variables = Object.entries(parseEnv(utf8Text(bytes) ?? '') as Readonly<Record<string, string>>)
-      // Programs are started in any folder.
+      // Make relative paths absolute, because restic may be started in any working directory.
       const found = variables.map(([name, value]) => [
         name,
         isRelative(name, value) ? path.join(path.dirname(at), value) : value,

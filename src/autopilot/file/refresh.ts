@@ -8,14 +8,18 @@ export interface Refreshed {
   readonly added: readonly string[]
   /** Names of the services that were commented out, because their guests were deleted. */
   readonly gone: readonly string[]
-  /** Names of services that should be commented out, but that other settings need. */
+  /**
+   * Names of services whose guests were deleted, but which stay in the config file because other settings refer to
+   * them.
+   */
   readonly needed: readonly string[]
 }
 
 /**
- * Brings the text of an autopilot file up to date. Comments and all other settings stay.
- * @param more services on hosts, as they are in the file
- * @param isValid true if a text is a valid autopilot file
+ * Adds new services to the text of a config file and comments out those of deleted guests. Comments and other settings
+ * are kept.
+ * @param more services on other hosts, each with its YAML line
+ * @param isValid returns true if a text is a valid config file
  */
 export async function refreshText(
   before: string,

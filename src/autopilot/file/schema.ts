@@ -34,7 +34,7 @@ import {isSchedule} from '../../domain/time/schedule.js'
 import {isTimeZone} from '../../domain/time/zone.js'
 import {esxiHostSchema} from './esxi.js'
 
-/** The schema of the autopilot file. Rules that involve several keys are in `checks.ts`. */
+/** The schema of the config file. Rules that involve several keys are in `checks.ts`. */
 
 const schedule = titled('schedule', z.string().check(z.refine(isSchedule)))
 const identifier = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
@@ -44,7 +44,10 @@ const uniqueName = (noun: string) =>
     `Unique name of the ${noun}. The name can contain letters, digits, dots, dashes and underscores.`,
   )
 
-/** A key that is accepted so that config files of other tools load. `settings-of.ts` warns about it. */
+/**
+ * Defines a config key that is accepted but ignored, so that config files of other tools load. `settings-of.ts` warns
+ * about it.
+ */
 const ignored = <T extends z.ZodMiniType>(schema: T, reason: string) =>
   optional(schema, `This config key is accepted but ignored. ${reason}`)
 
@@ -372,7 +375,7 @@ const channelBase = {
   ),
 }
 
-/** Returns the keys that a kind of channel has in the file. */
+/** Returns the config keys of a notification channel type. */
 const channelKeys = ({description, settings, type}: ChannelKind): z.core.$ZodShape => ({
   ...channelBase,
   type: described(z.literal(type), description),
@@ -503,7 +506,7 @@ const commonService = {
   backup: optional(z.boolean(), 'Set to `false` to exclude the service from backups. Default: `backup.enabled`.'),
   max_age: optional(
     duration,
-    'Age at which the newest backup of this service is too old, such as `7d` for a laptop that is often away. Default: `backup.max_age`.',
+    'Age at which the newest backup of this service is too old, such as `7d` for a laptop that is often offline. Default: `backup.max_age`.',
   ),
   ...fileSettings,
   unit: optional(
@@ -555,7 +558,7 @@ const drill = z.strictObject({
 /** Schema of the files in `services.d`. */
 export const serviceSchema = service
 
-/** A list of which all lines may be comments. */
+/** A list that may be null, which is how YAML parses a list whose entries are all commented out. */
 const listOf = <T extends z.ZodMiniType>(item: T) => z.nullable(z.array(item))
 
 const dashboard = z.strictObject({
@@ -615,7 +618,7 @@ const common = {
   ),
   program_timeout: optional(
     duration,
-    'How long tar, restic and other transfers may go without progress. A transfer that keeps moving data has no time limit. For other programs that have no shorter limit, such as database dumps, this is the total time.',
+    'How long tar, restic and other transfers may go without progress. A transfer that keeps moving data has no time limit. For other programs that have no shorter limit, such as database dumps, `program_timeout` limits the total run time.',
     '12h',
   ),
   state_dir: optional(
@@ -661,18 +664,18 @@ export const autopilotSchema = z.strictObject({
 
 export type RawCommon = z.infer<z.ZodMiniObject<typeof common>>
 export type RawAutopilot = z.infer<typeof autopilotSchema>
-/** The keys that all kinds of channels have. Each kind defines further ones. */
+/** The config keys that all notification channel types share. Each type adds its own. */
 export interface RawChannel extends Readonly<Record<string, unknown>> {
   readonly type: string
   readonly name?: string
   readonly on?: string | readonly string[]
 }
-/** Keys that all kinds of health checks have. The other keys depend on the kind. */
+/** The config keys that all health check types share. Each type adds its own. */
 export interface RawHealthCheck extends Readonly<Record<string, unknown>> {
   readonly type: string
   readonly timeout?: string
 }
-/** The settings of a service. Further ones depend on its kind. */
+/** A service as written in the config file. Each service type adds its own keys. */
 export type RawService = Readonly<Record<string, unknown>> & z.infer<z.ZodMiniObject<typeof commonService>>
 export type RawHypervisor = z.infer<typeof hypervisor>
 export type RawBackup = z.infer<typeof backup>
@@ -697,7 +700,7 @@ export function keysAt(schema: $ZodType, path: readonly PropertyKey[]): readonly
   return inner === undefined || key === undefined ? [] : keysAt(inner, rest)
 }
 
-/** Returns the schema as JSON Schema, with which editors complete and check the file. */
+/** Returns the config file's schema as JSON Schema, which editors use for completion and validation. */
 export function autopilotJsonSchema(): object {
   return z.toJSONSchema(autopilotSchema, {io: 'input', target: 'draft-7', unrepresentable: 'any'})
 }

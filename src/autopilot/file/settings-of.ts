@@ -59,7 +59,7 @@ const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_UPLINK = ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443']
 
 /**
- * Converts a valid autopilot file to settings with all defaults.
+ * Converts a validated config file to settings, filling in all defaults.
  * @param known the guests of the cluster, for `guests: all`
  */
 export function autopilotSettings(
@@ -79,7 +79,7 @@ export function autopilotSettings(
   const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
   const guests = guestServices(known, listed, raw)
   const services = [
-    // With its VMID, a service still finds its guest when another guest gets the same name.
+    // Pin each listed service to its VMID, so that it still finds its guest when another guest gets the same name.
     ...own.map((service) => ({...service, ...defined({vmid: guests.listed.get(service.name)?.vmid})})),
     ...guests.unlisted.map((guest) => serviceFor(guest)),
   ]
@@ -141,35 +141,35 @@ export function autopilotSettings(
   }
 }
 
-/** Services with files need a place for them. */
+/** Warns if services have files to back up but neither `backup.root` nor `backup.repository` is set. */
 function withoutFolder({repository, root}: BackupSettings, services: readonly ServiceSettings[]): string[] {
   const names = services.filter((service) => service.backup && !isInCluster(service)).map(({name}) => name)
   if (names.length === 0 || root !== undefined || repository !== undefined) return []
-  return [`${names.join(', ')} cannot be backed up without a folder for files: set backup.root, e.g. /mnt/backups`]
+  return [`${names.join(', ')} cannot be backed up without a destination folder: set backup.root, e.g. /mnt/backups`]
 }
 
-/** Names the checks for restore tests that cannot run in what was restored. */
+/** Returns a warning for each `restore_testing` health check that cannot run against the restored service. */
 function untestable(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
     const why = isInCluster(service)
       ? insideCheck(check) === undefined && 'it cannot run inside a guest without a network'
       : compose === undefined
-        ? 'the files are only compared'
-        : !isProjectCheck(check) && 'only http and tcp checks run in a restored project'
+        ? 'a restore test of files only compares their contents'
+        : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
     return why === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${why}`
   })
 }
 
-/** Keys that files of other tools have, and why they change nothing here. */
+/** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
 const WITHOUT_EFFECT: readonly (readonly [path: string, why: string])[] = [
-  ['hypervisor.cluster.enabled', 'a cluster is recognised by itself'],
-  ['hypervisor.cluster.name', 'the cluster itself has it'],
-  ['hypervisor.cluster.quorum_required', 'nothing is ever changed without quorum'],
-  ['hypervisor.cluster.migrate_before_update', 'guests always leave a node before it is upgraded'],
-  ['hypervisor.cluster.max_parallel_updates', 'nodes are upgraded one after the other'],
-  ['hypervisor.cluster.ha_aware', 'guests in HA are recognised by themselves'],
-  ['hypervisor.cluster.ha_manager', 'guests in HA are recognised by themselves'],
+  ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
+  ['hypervisor.cluster.name', 'the name is read from the cluster'],
+  ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
+  ['hypervisor.cluster.migrate_before_update', 'guests are always migrated before their node is upgraded'],
+  ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time'],
+  ['hypervisor.cluster.ha_aware', 'HA guests are detected automatically'],
+  ['hypervisor.cluster.ha_manager', 'HA guests are detected automatically'],
   ...[
     'port',
     'username',
@@ -179,11 +179,11 @@ const WITHOUT_EFFECT: readonly (readonly [path: string, why: string])[] = [
     'password_env',
     'fingerprint',
     'verify_ssl',
-  ].map((key) => [`backup.proxmox_backup_server.${key}`, 'the storage of the cluster has it'] as const),
-  ['backup.direct_storage.format', 'Proxmox VE chooses it'],
-  ['backup.direct_storage.shared', 'the storage of the cluster has it'],
-  ['backup.restore_testing.test_environment', 'restored guests are tested without any network'],
-  ['backup.restore_testing.notifications.include_rto_metrics', 'messages always have the time'],
+  ].map((key) => [`backup.proxmox_backup_server.${key}`, 'the value is read from the Proxmox storage'] as const),
+  ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
+  ['backup.direct_storage.shared', 'the value is read from the Proxmox storage'],
+  ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
+  ['backup.restore_testing.notifications.include_rto_metrics', 'notifications always include the restore time'],
 ]
 
 function withoutEffect(raw: LongForm): string[] {
@@ -192,9 +192,9 @@ function withoutEffect(raw: LongForm): string[] {
   const lonely = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
   return [
     ...WITHOUT_EFFECT,
-    ...lonely.map((key) => [`hypervisor.${key}`, 'only a host needs it'] as const),
+    ...lonely.map((key) => [`hypervisor.${key}`, 'it requires hypervisor.host'] as const),
     ...uselessKeys(raw.backup),
-    ...(raw.guests === undefined ? [['except', 'only guests: all needs it'] as const] : []),
+    ...(raw.guests === undefined ? [['except', 'it requires guests: all'] as const] : []),
   ].flatMap(([path, why]) => {
     const value = path
       .split('.')
@@ -221,7 +221,7 @@ function withoutEffectIn({name, type, ...service}: RawService): string[] {
   )
   return [
     ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
-    ...(service['node'] === undefined ? [] : [`node of ${name} has no effect: a guest is found wherever it is`]),
+    ...(service['node'] === undefined ? [] : [`node of ${name} has no effect: guests are found on any node`]),
     ...(service.unit === undefined || kindOf({type}).read?.({name, unit: service.unit})?.unit !== undefined
       ? []
       : [`unit of ${name} has no effect with type: ${type}`]),
@@ -341,7 +341,8 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: msOf(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
-    // With the slash, a folder would have to be opened, which is often not allowed, e.g. for lost+found.
+    // Strip trailing slashes from exclude patterns. With a slash, the folder would have to be opened, which often fails
+    // (lost+found).
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
       volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
@@ -383,7 +384,9 @@ function restoreTestsOf({
   }
 }
 
-/** Converts the drills. `all` selects the services that are backed up; others are included only if they are named. */
+/**
+ * Converts the `drills` section. `all` selects every service with backups; other services are included only if named.
+ */
 function drillsOf(
   drills: RawCommon['drills'] = [],
   services: readonly RawService[],
@@ -402,7 +405,10 @@ function drillsOf(
   }))
 }
 
-/** Removes trailing slashes and `..` from a path, because tar would restore such files to another place. */
+/**
+ * Normalizes a path by removing trailing slashes and `..`, because tar would otherwise restore files to a different
+ * path.
+ */
 function trimmed(text: string): string {
   return path.posix.resolve(text)
 }
@@ -431,7 +437,7 @@ function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: Reading): Up
     : {...common, strategy}
 }
 
-/** Returns the channels with unique names. If several have the same name, a number is added. */
+/** Gives each notification channel a unique name by appending a number to duplicates. */
 function named(channels: readonly RawChannel[]): [string, RawChannel][] {
   const seen = new Map<string, number>()
   return channels.map((channel) => {
@@ -448,7 +454,7 @@ function channelOf(
   reading: Reading,
 ): Channel {
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
-  // A channel that reports failed backups must also hear about a suspected loss of data.
+  // A channel that receives backup failures must also receive alerts about suspected data loss.
   if (on.has('backup_failed')) on.add('backup_notice')
   const kind = CHANNELS.find((one) => one.type === type)!
   const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {
@@ -464,8 +470,8 @@ function optionalWords(command: string[] | string | undefined): string[] | undef
 }
 
 /**
- * True if the file itself contains a secret, so that other users must not be able to read it. URLs of channels count as secrets,
- * because they often contain a key.
+ * True if the config file contains a plain-text secret, so that other users must not be able to read it. Channel URLs
+ * count as secrets, because they often contain a token.
  */
 export function holdsPlainSecret(value: unknown, inChannel = false): boolean {
   if (Array.isArray(value)) return value.some((item) => holdsPlainSecret(item, inChannel))

@@ -20,14 +20,17 @@ import {interruptedSteps} from '../runs/history.js'
 import {failureText, Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {isInstallable, leftTexts, updatesText} from '../updates/found.js'
 
-/** The operations of an upgrade. Each can be repeated after an interruption. */
+/** The operations of a node upgrade. Each is safe to repeat after an interruption. */
 export interface UpgradingNodes {
-  /** @param withBackups also look for guests without a recent backup */
+  /**
+   * Reads the current state of a node.
+   * @param withBackups also find guests without a recent backup
+   */
   look(node: string, withBackups: boolean): Promise<NodeView>
   available(node: string): Promise<Result<readonly AvailableUpdate[], Failure>>
   drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
   install(node: string, run: string): Promise<Result<Applied, Failure>>
-  /** Restarts the node, unless its boot id has changed, which means that it was already restarted. */
+  /** Reboots the node, unless its boot ID has changed, which means that it was already rebooted. */
   restart(node: string, bootId: string): Promise<Result<void, Failure>>
   return(node: string): Promise<Result<void, Failure>>
 }
@@ -41,16 +44,16 @@ export interface UpgradeTarget {
 export interface UpgradedNode {
   readonly node: string
   readonly run: string
-  /** What was installed. */
+  /** The updates that were installed on the node. */
   readonly updates: readonly AvailableUpdate[]
   readonly restarted: boolean
   readonly warnings?: readonly string[]
 }
 
 const POLL_MS = 10_000
-/** Time limit for a restart. Old servers test their memory for several minutes. */
+/** Time limit for a node to reboot. Old servers spend several minutes on their memory test. */
 const MAX_WAIT_MS = 20 * 60_000
-/** Time limit for running tasks such as backups, before anything is changed. */
+/** How long an upgrade waits for running tasks, such as backups, before it changes anything. */
 const MAX_TASKS_MS = 4 * 3_600_000
 const PREFIX = monitored('node').name
 const CAREFUL: UpgradeRules = {
@@ -64,7 +67,7 @@ export function upgradeTarget(node: string): UpgradeTarget {
   return {name: monitored('node', node).name, node}
 }
 
-/** Runs that upgrade nodes one after the other. The first problem stops the run. */
+/** Upgrades nodes one at a time, and stops at the first failure. */
 export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> {
   protected readonly kind = 'upgrade'
   protected override readonly failFast = true
@@ -76,7 +79,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     super(autopilot)
   }
 
-  /** Records a run together with its rules, so that `resume` uses the same ones. */
+  /** Records an upgrade run together with the risks the user accepted, so that `resume` applies the same rules. */
   planWith(nodes: readonly string[], rules: UpgradeRules): string {
     const run = this.plan(nodes.map((node) => upgradeTarget(node)))
     for (const node of nodes) this.autopilot.state.setProgress(run, upgradeTarget(node).name, {phase: 'check', rules})
@@ -84,8 +87,8 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
   }
 
   /**
-   * Fails if another run is in progress, or has stopped in the middle of one of these nodes. A new one would take the node for one that was
-   * always empty, and leave its guests where they are.
+   * Fails with `locked` if another upgrade is running, and with `refused` if an earlier one stopped partway through one
+   * of these nodes. A new run would assume that the drained node was always empty, and would not move its guests back.
    */
   unfinished(nodes: readonly string[]): Result<void, Failure> {
     const {state} = this.autopilot
@@ -106,7 +109,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     return ok(names.map((name) => upgradeTarget(name.slice(PREFIX.length))))
   }
 
-  /** Stopped upgrades count as unfinished, so that `resume` continues them. */
+  /** Records every failed upgrade as unfinished, so that `resume` continues it. */
   protected override outcomeOf(): Outcome {
     return 'unknown'
   }
@@ -155,7 +158,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
     }
     if (progress.phase === 'check') {
-      say('look for updates')
+      say('check for updates')
       const updates = await nodes.available(node)
       if (updates.isErr()) return stop(updates.error)
       const warnings = leftTexts(updates.value)
@@ -182,7 +185,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       switch (step.act) {
         case 'drain': {
           const {activeStorages} = view.activity ?? {}
-          enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'move its guests away')
+          enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
           done = await nodes.drain(node, progress.rules)
           if (done.isOk()) enter({phase: 'install'}, 'drained')
           break
@@ -191,7 +194,8 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
         case 'install': {
           say('install updates')
           const applied = await nodes.install(node, run)
-          // Others may have installed some of what was found before, and an earlier attempt the rest.
+          // Record what was actually installed: another process or an earlier attempt may have installed some of the
+          // updates.
           const made = applied.match(
             (one) => one.updates ?? updates,
             ({details}) => (details?.['updates'] ?? []) as readonly AvailableUpdate[],
@@ -205,15 +209,15 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
 
         case 'restart': {
           enter({phase: 'restart', bootId: step.bootId}, 'restart')
-          // The result is ignored, because the connection may be closed before the response arrives. The boot id shows whether
-          // the node was restarted.
+          // Ignore the result of the reboot command, because the connection may close before it returns. The boot ID
+          // shows whether the node rebooted.
           await nodes.restart(node, step.bootId)
           requested = true
           break
         }
 
         case 'return': {
-          enter({phase: 'return'}, 'move its guests back')
+          enter({phase: 'return'}, 'migrate guests back')
           done = await nodes.return(node)
           break
         }
@@ -242,7 +246,7 @@ export function upgradedText({restarted, updates, warnings = []}: Omit<UpgradedN
   return [restarted ? `${installed}; restarted` : installed, ...warnings].join('\n  ')
 }
 
-/** Leaves out the problem with which an earlier attempt ended. */
+/** Extracts the progress fields from a recorded step, dropping the error of the previous attempt. */
 function progressOf({bootId, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
   return defined({bootId, installed, storages, updates, warnings})
 }
@@ -253,7 +257,7 @@ function lateFailure(
   phase: UpgradePhase,
 ): Failure | undefined {
   if (waitedMs < (phase === 'check' && problem === undefined ? MAX_TASKS_MS : MAX_WAIT_MS)) return undefined
-  const message = `waited ${formatDuration(waitedMs / 1000)} for ${waitFor}`
+  const message = `timed out after ${formatDuration(waitedMs / 1000)} waiting for ${waitFor}`
   return failure('refused', problem === undefined ? message : `${message}: ${problem.message}`, {
     ...(problem?.hint !== undefined && {hint: problem.hint}),
   })
@@ -273,10 +277,12 @@ const STANDING: Readonly<Record<UpgradePhase, string>> = {
   return: 'The node is upgraded, but some of its guests may still be on other nodes',
 }
 
-/** Returns a failure that describes the state of the node, and how to continue. */
+/** Returns the failure for a stopped upgrade, with a hint that describes the node's state and how to continue. */
 function stopped(run: string, node: string, phase: UpgradePhase, {details, hint, kind, message}: Failure): Failure {
   const remedy =
-    phase === 'restart' ? (hint ?? `Look at its screen; to switch it on: homelab proxmox node wake ${node}`) : hint
+    phase === 'restart'
+      ? (hint ?? `Check the console of ${node}. To power it on: homelab proxmox node wake ${node}`)
+      : hint
   const hints = [STANDING[phase], remedy, `To continue: homelab autopilot resume ${run}`]
   return {
     kind,

@@ -42,9 +42,9 @@ export interface NodeUpgradeSettings {
   readonly parallel: number
   readonly waitOptions: () => WaitOptions
   readonly mostBackupAgeSeconds: number
-  /** Ids of backups that are damaged, or much smaller than earlier ones. */
+  /** IDs of backups that are damaged or much smaller than earlier ones. They do not count as recent backups. */
   readonly doubted: ReadonlySet<string>
-  /** Boot id of this computer, which must not be upgraded by itself. */
+  /** Boot ID of this machine, used to refuse upgrading the node that runs the autopilot. */
   readonly ownBootId: string
 }
 
@@ -57,7 +57,7 @@ export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shu
 }
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
-/** Tasks for consoles of guests. They are ignored, because they end when the guests are moved. */
+/** Task types of guest consoles. An upgrade does not wait for them, because they end when the guests are migrated. */
 const CONSOLES: ReadonlySet<string> = new Set(['spiceproxy', 'vncproxy'])
 
 /** Upgrades the nodes of a cluster. Uses SSH for everything that the API does not offer. */
@@ -72,7 +72,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     super(pve)
   }
 
-  /** Returns the nodes with these names; without names, all nodes. */
+  /** Returns the given node names, or all nodes if none are given. Fails with `not-found` for an unknown node. */
   choose(names: readonly string[]): ResultAsync<readonly string[], Failure> {
     return this.cluster.status().andThen(({members}) => {
       const unknown = names.find((name) => !members.some(({node}) => node === name))
@@ -81,7 +81,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     })
   }
 
-  /** Checks whether a node can be upgraded. Looks for updates as the upgrade does, and changes nothing. */
+  /** Checks whether a node can be upgraded and lists its updates, without changing anything. */
   async plan(node: string, rules: UpgradeRules): Promise<Result<NodeUpgradePlan, Failure>> {
     const cluster = await this.clusterView()
     if (cluster.isErr()) return err(cluster.error)
@@ -111,13 +111,17 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
             tasks: activity.value.tasks,
             updates: updates.value,
           })
-        : fail('refused', `${counted(blocked.length, 'guest')} cannot leave ${node}: ${blockedText(blocked)}`, {
-            hint: 'Use --blocked shutdown to shut them down during the upgrade, or --with-local-disks to copy their disks',
-          }),
+        : fail(
+            'refused',
+            `${counted(blocked.length, 'guest')} cannot be migrated off ${node}: ${blockedText(blocked)}`,
+            {
+              hint: 'Use --blocked shutdown to shut these guests down during the upgrade, or --with-local-disks to copy their disks',
+            },
+          ),
     )
   }
 
-  /** Reads the state of the system through SSH, and checks that the connection leads to this node. */
+  /** Reads a node's boot ID and reboot status over SSH, and checks that the connection reaches the right node. */
   async system(node: string): Promise<Result<SystemView, Failure>> {
     if (this.pve.simulatesHosts) return err(notSimulated('upgrade nodes'))
     const text = await this.execute(
@@ -127,14 +131,14 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return text.andThen((answer) => {
       const [name = '', bootId = '', restart] = trimmedLines(answer)
       if (name.split('.')[0] !== node) {
-        return fail('refused', `SSH to ${node} leads to ${name}`, {
+        return fail('refused', `the SSH address of ${node} connects to a different host, ${name}`, {
           hint: `Set the right address in the context: ssh: {hosts: {${node}: ADDRESS}}`,
         })
       }
 
       return bootId === this.settings.ownBootId
-        ? fail('refused', `this program runs on ${node}, and would stop when ${node} restarts`, {
-            hint: 'Run it on another computer, or in a VM, which can move',
+        ? fail('refused', `homelab runs on ${node}, and would stop when ${node} restarts`, {
+            hint: 'Run the upgrade from another machine, or from a VM that can be migrated',
           })
         : ok({bootId, needsRestart: restart === 'restart'})
     })
@@ -142,14 +146,15 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   async look(node: string, withBackups: boolean): Promise<NodeView> {
     const [cluster, system] = await Promise.all([this.clusterView(), this.system(node)])
-    // The API is used only if SSH works, because requests to a node that is off take long.
+    // Query the API only if SSH works, because API requests for a powered-off node are slow to time out.
     const activity = system.isOk() ? await this.activity(node, withBackups) : undefined
     return {node, cluster, system, ...(activity?.isOk() === true && {activity: activity.value})}
   }
 
   /**
-   * Looks for updates. Fails if a package source cannot be read, because the nodes could end up with different releases.
-   * @param isPreview leave the lists of packages on the node as they are
+   * Lists a node's available updates. Fails with `refused` if a package source is unreachable, because the nodes could
+   * end up on different releases.
+   * @param isPreview leave the node's package lists unchanged
    */
   async available(node: string, isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const found = await this.installer(node).available(isPreview)
@@ -185,11 +190,14 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
           ...blocked.map((guest) => `${guestLabel(guest)}: ${guest.reason}`),
           ...failed.map((guest) => `${guestLabel(guest)}: ${guest.error.message}`),
         ]
-        return fail('refused', `${counted(left.length, 'guest')} cannot move back: ${left.join('; ')}`)
+        return fail('refused', `${counted(left.length, 'guest')} cannot be migrated back: ${left.join('; ')}`)
       })
   }
 
-  /** Returns the commands for a node without a subscription that uses the repository for subscribers, as `doctor` does. */
+  /**
+   * Returns the hint for an unreadable package source. If the node uses the enterprise repository without a
+   * subscription, the hint is the fix from `doctor`.
+   */
   private async remedy(node: string, {hint}: Failure): Promise<string | undefined> {
     const info = this.pve.repository(NodeInfoRepository)
     const known = await ResultAsync.combine([info.packageSources(node), info.subscription(node)] as const)
@@ -238,8 +246,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   private clusterView(): ResultAsync<ClusterView, Failure> {
     return this.cluster.status().andThen(({cluster, members}) =>
       cluster === undefined || members.length < 2
-        ? fail('refused', 'there is only one node, so its guests cannot move', {
-            hint: 'Upgrade it by hand (apt update && apt dist-upgrade), then: homelab proxmox node reboot',
+        ? fail('refused', 'the cluster has only one node, so its guests cannot be migrated for an upgrade', {
+            hint: 'Upgrade the node manually (apt update && apt dist-upgrade), then: homelab proxmox node reboot',
           })
         : ResultAsync.combine([
             this.nodes.votes(),
@@ -268,7 +276,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
           ...tasks
             .filter(({state, type}) => state === 'running' && !CONSOLES.has(type))
             .map(({id = '', type}) => `${type} ${id}`.trimEnd()),
-          ...(recovers ? ['recovery of Ceph'] : []),
+          ...(recovers ? ['Ceph recovery'] : []),
         ],
         guests: running.map((guest) => guestLabel(guest)),
         activeStorages: storages.filter(({active}) => active).map(({storage}) => storage),
@@ -292,7 +300,10 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   }
 }
 
-/** Without maintenance mode, HA would move its guests back at once. */
+/**
+ * Returns the failure for a node that cannot enter maintenance mode, without which HA would move its guests straight
+ * back.
+ */
 function noMaintenance(node: string, {message}: Failure): Failure {
   return failure('refused', `cannot put ${node} into maintenance, so HA keeps its guests there: ${message}`, {
     hint: `Run this on a node as root, then try again: ${shellLine(maintenanceCommand(node, true))}`,

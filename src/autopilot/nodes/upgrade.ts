@@ -19,15 +19,15 @@ export type UpgradePhase = 'check' | 'drain' | 'install' | 'installed' | 'restar
 export interface UpgradeProgress {
   readonly phase: UpgradePhase
   readonly rules: UpgradeRules
-  /** The updates that were found before. */
+  /** The updates that were available when the upgrade started. */
   readonly updates?: readonly AvailableUpdate[]
   /** The updates that this run has installed. */
   readonly installed?: readonly AvailableUpdate[]
-  /** What is not installed, and why. */
+  /** Warnings about updates that were not installed, with the reasons. */
   readonly warnings?: readonly string[]
   /** Storages that were active before the upgrade. */
   readonly storages?: readonly string[]
-  /** Boot id of the system before its restart. A different id means that the node was restarted. */
+  /** The node's boot ID before the reboot. A different ID means that the node has rebooted. */
   readonly bootId?: string
 }
 
@@ -37,13 +37,13 @@ export interface ClusterView {
   readonly members: readonly ClusterMember[]
   readonly votes: ReadonlyMap<string, number>
   readonly device?: QuorumDevice
-  /** True if HA is used. It resets nodes that lose quorum. */
+  /** True if the cluster has HA guests. HA fences (resets) nodes that lose quorum. */
   readonly hasHa: boolean
 }
 
 /** The state of the operating system of the node. */
 export interface SystemView {
-  /** Id that changes with every boot. */
+  /** The kernel's boot ID, which changes with every boot. */
   readonly bootId: string
   readonly needsRestart: boolean
 }
@@ -59,7 +59,7 @@ export interface NodeView {
     /** Names of the running guests. */
     readonly guests: readonly string[]
     readonly activeStorages: readonly string[]
-    /** Guests without a recent backup. They are looked for only before the upgrade. */
+    /** Guests without a recent backup. Only checked before the upgrade starts. */
     readonly unsaved?: readonly string[]
   }
 }
@@ -71,8 +71,9 @@ export type NextUpgradeStep =
   | {readonly waitFor: string; readonly problem?: Failure}
 
 /**
- * Returns the next safe step of an upgrade. Fails if a user has to solve a problem first.
- * @param requested true if this process has already requested the restart
+ * Returns the next safe step of an upgrade. Fails with `no-quorum` if rebooting the node would risk the quorum, and
+ * with `refused` if guests lack a recent backup or were started on the drained node.
+ * @param requested true if this process has already requested the reboot
  */
 export function nextUpgradeStep(
   progress: UpgradeProgress,
@@ -109,7 +110,7 @@ export function nextUpgradeStep(
   return ok(phase === 'install' ? {act: 'install'} : {act: 'restart', bootId: system.value.bootId})
 }
 
-/** Returns why switching off the node would be dangerous now; undefined if it is safe. */
+/** Returns a `no-quorum` failure if shutting down the node would endanger the cluster, or undefined if it is safe. */
 export function riskOf(
   node: string,
   cluster: ClusterView,
@@ -147,7 +148,7 @@ export function unsavedFailure(node: string, unsaved: readonly string[] = []): F
       })
 }
 
-/** Waits until the node works as before the upgrade, and then lets the guests return. */
+/** Decides the step after an upgrade: wait until the node and its storages are back, then migrate its guests back. */
 function afterwards({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
   const {members, quorate} = cluster.value

@@ -7,7 +7,7 @@ const MAX_SEARCHES = 5
 export const DYING_MS = 1000
 /** Time for a program to clean up and exit. */
 const GRACE_MS = 10_000
-/** Longer timers fire at once. */
+/** The longest delay that Node's timers support. Longer ones fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Stops a program that has made no progress for a long time. It first gets a signal that lets it clean up. */
@@ -15,7 +15,11 @@ export class ProgramTimeout {
   hasExpired = false
   #timer: NodeJS.Timeout
 
-  /** @param movedBytes returns how much data the program has moved so far. If that is constant, the time limit is fixed. */
+  /**
+   * Starts watching a child process.
+   * @param movedBytes returns how much data the program has transferred so far. If it never changes, the time limit is
+   * fixed.
+   */
   constructor(
     private readonly child: ChildProcess,
     timeoutMs: number,
@@ -49,7 +53,7 @@ export class ProgramTimeout {
   }
 }
 
-/** Stops waiting for a program that was killed but is still there. */
+/** Stops waiting for a child process that was killed but has not exited. */
 export function abandon(child: ChildProcess): void {
   for (const stream of [child.stdin, child.stdout, child.stderr]) stream.destroy()
   child.unref()
@@ -58,13 +62,13 @@ export function abandon(child: ChildProcess): void {
 
 /**
  * Kills a program and all processes that it has started.
- * @param mark environment variable by which processes are found that have left the group (Linux only)
+ * @param mark an environment variable that identifies descendants that left the process group (Linux only)
  */
 export function endGroup({pid}: ChildProcess, mark: string | undefined): void {
   if (pid === undefined) return
   kill(-pid)
   if (mark === undefined) return
-  // The search is repeated, because a process may start another one before it is killed.
+  // Search repeatedly, because a process may start another one before it is killed.
   for (let search = 0; search < MAX_SEARCHES; search++) {
     const left = processesWith(mark)
     if (left.length === 0) return

@@ -2,10 +2,10 @@ import {dictionary} from '../../domain/dictionary.js'
 
 type Variables = Readonly<Record<string, string | undefined>>
 
-/** What programs need to find their files, other programs and servers, in any language. */
+/** The environment variables that external programs inherit, such as paths, locale and proxy settings. */
 const PASSED =
   /^(?:PATH|HOME|USER|LOGNAME|SHELL|TERM|LANG|LANGUAGE|LC_\w+|TZ|TMPDIR|SSH_AUTH_SOCK|SSH_AGENT_PID|XDG_\w+|DBUS_SESSION_BUS_ADDRESS|DOCKER_\w+|COMPOSE_\w+|LIBVIRT_\w+|PYTHON\w*|NODE_EXTRA_CA_CERTS|APT_CONFIG|DPKG_\w+|(?:https?|no|all)_proxy)$/i
-/** The logins of storages in the cloud, which restic reads. */
+/** Matches the environment variables with cloud storage credentials that restic reads. */
 const STORAGES = /^(?:AWS|AZURE|B2|GOOGLE|OS|RCLONE|RESTIC|ST)_/
 /** The variables that log in to each kind of repository (https://restic.readthedocs.io/en/stable/075_scripting.html). */
 const LOGINS = dictionary<RegExp>({
@@ -17,36 +17,43 @@ const LOGINS = dictionary<RegExp>({
   s3: /^(?:AWS|MINIO|RESTIC_AWS)_/,
   swift: /^(?:OS|ST)_/,
 })
-/** The config file decides which repository is opened, and with which password. */
+/** Matches restic's repository and password variables. They are never inherited, because the config file sets both. */
 const REPOSITORY = /^RESTIC_(?:FROM_|PASSWORD|REPOSITORY)/
 
 /**
- * The variables for programs that the autopilot starts: not the secrets that are meant for homelab itself.
- * @param more names that the autopilot file adds
+ * Returns the environment for programs that the autopilot starts. Only allowed variables are passed, so that homelab's
+ * own secrets are not.
+ * @param more additional variable names from the config file
  */
 export function programEnvironment(all: Variables, more: readonly string[] = []): Variables {
   return Object.fromEntries(Object.entries(all).filter(([name]) => PASSED.test(name) || more.includes(name)))
 }
 
-/** The variables of the shell that only restic may get. Each repository gets a part of them. */
+/**
+ * Returns the cloud storage variables, which only restic may receive. Each repository gets only those for its own
+ * backend.
+ */
 export function storageVariables(all: Variables): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(all).flatMap(([name, value]) => (STORAGES.test(name) && value !== undefined ? [[name, value]] : [])),
   )
 }
 
-/** True if a variable is a login for some kind of storage. */
+/** True if an environment variable holds credentials for a restic storage backend. */
 export function isStorageLogin(name: string): boolean {
   return Object.values(LOGINS).some((pattern) => pattern?.test(name))
 }
 
-/** True if a variable is a login that restic or rclone could send to this repository. */
+/** True if an environment variable holds credentials that restic or rclone could send to this repository. */
 export function isLoginFor(repository: string, name: string): boolean {
   const [kind = ''] = repository.split(':')
   return LOGINS[kind]?.test(name) === true
 }
 
-/** Removes the logins of other kinds of storage, and the addresses and passwords of other repositories. */
+/**
+ * Removes the variables that a restic repository must not get: credentials for other backends, and the addresses and
+ * passwords of other repositories.
+ */
 export function withoutOtherStorages(
   repository: string,
   variables: Readonly<Record<string, string>>,
@@ -56,10 +63,10 @@ export function withoutOtherStorages(
   return Object.fromEntries(Object.entries(variables).filter(([name]) => isOwn(name)))
 }
 
-/** What password managers need to be unlocked: Bitwarden, 1Password, pass, GnuPG and Vault. */
+/** Matches the environment variables that unlock password managers: Bitwarden, 1Password, pass, GnuPG and Vault. */
 const MANAGERS = /^(?:BW|OP|PASSWORD_STORE|GNUPG|GPG|VAULT)_?/
 
-/** The variables for commands that print a secret. */
+/** Returns the environment for commands that print a secret, such as `password_command`. */
 export function secretCommandEnvironment(all: Variables, more: readonly string[] = []): Variables {
   const own = Object.keys(all).filter((name) => MANAGERS.test(name))
   return programEnvironment(all, [...more, ...own])

@@ -24,7 +24,10 @@ export interface GuestAccess {
 
 /** Time limit for a program. It is long because an update may take an hour; each step of an update has a shorter limit. */
 const TIMEOUT_MS = 3_600_000
-/** A container may print without end. For VMs, the guest agent has a limit. */
+/**
+ * Output limit for a program in a container, which could otherwise print forever. For VMs, the guest agent has its own
+ * limit.
+ */
 const MAX_BYTES = 2 ** 22
 
 export async function guestAccess({installation, programs}: Autopilot): Promise<GuestAccess> {

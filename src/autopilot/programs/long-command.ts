@@ -4,7 +4,10 @@ import type {Program, Programs, Running} from './program.js'
 /** ssh passes a command as one argument, which Linux limits to 128 KiB. */
 const MAX_REMOTE_COMMAND_BYTES = 100_000
 
-/** Starts a program that needs no input. Even on another host, it may have thousands of arguments. */
+/**
+ * Starts a program that reads no input. A remote command that is too long for ssh is sent through stdin, so it may have
+ * thousands of arguments.
+ */
 export function startWithoutInput(program: Program, programs: Programs): Running {
   const line = shellLine([program.command, ...program.args])
   const isTooLong = program.host !== undefined && Buffer.byteLength(line) > MAX_REMOTE_COMMAND_BYTES

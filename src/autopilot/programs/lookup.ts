@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import type {LookupFunction} from 'node:net'
 
 /**
- * Returns a function that resolves host names without threads. Node's own lookup has four threads. Without an internet
- * connection, each name blocks one of them for many seconds, so that checks of other hosts would fail as well.
- * @param hosts the text of `/etc/hosts`, whose names take precedence
+ * Returns a DNS lookup function that avoids Node's pool of four threads. Without an internet connection, each lookup
+ * would block a thread for many seconds, and checks of other hosts would fail too.
+ * @param hosts the contents of `/etc/hosts`, whose names take precedence
  */
 export function lookupWith(resolver: Pick<Resolver, 'resolve4' | 'resolve6'>, hosts: string): LookupFunction {
   return (name, {all}, done) => {
@@ -19,7 +19,10 @@ export function lookupWith(resolver: Pick<Resolver, 'resolve4' | 'resolve6'>, ho
   }
 }
 
-/** Returns a lookup for public names only. Others may be known only to mDNS, or need a search domain. */
+/**
+ * Returns a DNS lookup function for public host names only. Local names may need mDNS or a search domain, which it does
+ * not support.
+ */
 export async function publicLookup(signal: AbortSignal): Promise<LookupFunction> {
   const dns = await import('node:dns/promises')
   const resolver = new dns.Resolver({timeout: 3000, tries: 2})

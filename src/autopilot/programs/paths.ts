@@ -3,8 +3,8 @@ import type {Failure} from '../../domain/failure.js'
 import type {Programs, RemoteHost} from './program.js'
 
 /**
- * Runs a shell script on a host, and returns the records that it prints. A NUL ends each record, because file names may contain
- * line breaks. The first argument is `$0`.
+ * Runs a shell script on a host, and returns its NUL-terminated output records (file names may contain line breaks).
+ * The first argument is `$0`. Fails like `Programs.run`.
  */
 export function query(
   script: string,
@@ -16,7 +16,7 @@ export function query(
   return printed.map((text) => text.split('\0').slice(0, -1))
 }
 
-/** Returns the records that begin with a tag and a space, without both. */
+/** Returns the records that start with `tag` and a space, with that prefix removed. */
 export function tagged(records: readonly string[], tag: string): string[] {
   return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
 }

@@ -8,10 +8,13 @@ import {afterWaiting} from '../../domain/time/time-limit.js'
 import {ProgramTimeout} from './ending.js'
 import type {Ended, Programs, Running} from './program.js'
 
-/** A program of the user that does something for a service or a channel. The protocol is in docs/guides/plugins.md. */
+/**
+ * A user-supplied program that handles an action for a service or a notification channel. The protocol is in
+ * docs/guides/plugins.md.
+ */
 export interface Plugin {
   readonly name: string
-  /** Options from the autopilot file, which are passed to the plugin unchanged. May contain secrets. */
+  /** Options from the config file, which are passed to the plugin unchanged. May contain secrets. */
   readonly options: Readonly<Record<string, unknown>>
   readonly timeoutMs: number
   /** Returns the path of the program. Fails if another user could have changed it. */
@@ -39,14 +42,17 @@ export interface PluginRequest {
 
 const SECRET_NAME = /(?:password|passphrase|secret|token|key)s?$/i
 
-/** Returns the values of options whose names suggest a secret. They are removed from messages. */
+/** Returns the values of plugin options whose names suggest a secret, so that they can be redacted from messages. */
 export function secretsOf(value: unknown, isSecret = false): string[] {
   if (typeof value === 'string' || typeof value === 'number') return isSecret ? [String(value)] : []
   if (typeof value !== 'object' || value === null) return []
   return Object.entries(value).flatMap(([name, inner]) => secretsOf(inner, isSecret || SECRET_NAME.test(name)))
 }
 
-/** Python would write compiled files beside the libraries of a plugin, and `config trust` covers every file there. */
+/**
+ * Stops Python from writing bytecode next to a plugin's libraries, which would invalidate the approval from `config
+ * trust`.
+ */
 const NO_CACHE = {PYTHONDONTWRITEBYTECODE: '1'}
 const MAX_BYTES = 2 ** 20
 const MAX_MESSAGE_LENGTH = 500
@@ -54,7 +60,7 @@ const MAX_MESSAGE_LENGTH = 500
 const LINGER_MS = 2000
 
 const optionsSchema = z.optional(z.record(z.string(), z.unknown()))
-/** The names of guests that the autopilot creates for restores and restore tests begin like this. */
+/** Name prefixes of the temporary guests that the autopilot creates for restores and restore tests. */
 export const TEMPORARY_GUEST = {restore: 'homelab-restore-', test: 'homelab-test-'} as const
 export const guestList = z.array(
   z.object({name: z.string().check(z.minLength(1)), host: z.optional(z.string()), options: optionsSchema}),
@@ -75,11 +81,14 @@ export interface PluginCall<Keys extends z.core.$ZodShape> {
   readonly request: {readonly action: string}
   /** The keys that the response may have, besides `error`. */
   readonly keys: Keys
-  /** Set for a transfer, whose time limit applies only while this count of bytes does not grow. */
+  /** Returns the bytes transferred so far. If set, the plugin times out only when this count stops growing. */
   readonly movedBytes?: () => number
 }
 
-/** Runs a plugin for a service or a notification channel. See `callPlugin`. */
+/**
+ * Runs a plugin for a service or a notification channel. Fails with `config-invalid` if the plugin is missing or unsafe
+ * to run, and with `task-failed` if the plugin fails.
+ */
 export function runPlugin(
   plugin: Plugin,
   request: PluginRequest,
@@ -131,7 +140,10 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
   return answer.mapErr((text) => failure('task-failed', `plugin ${name}: ${text.slice(0, MAX_MESSAGE_LENGTH)}`))
 }
 
-/** Waits for a plugin that moves data, and returns why its response must not be believed. */
+/**
+ * Waits for a plugin that transfers data. Returns a problem if the plugin stalled or left a process running, which
+ * makes its response unreliable.
+ */
 async function superviseTransfer(
   {ended, process: child, stop}: Running,
   timeoutMs: number,
@@ -143,7 +155,8 @@ async function superviseTransfer(
   child.once('exit', (code) => {
     stall.clear()
     if (code !== 0) return stop()
-    // A process that keeps the output open may still be writing a disk, which killing it would leave incomplete.
+    // After the plugin exits, a process that keeps its output open may still be writing a disk. Wait briefly, then
+    // treat that as a failure.
     stopWaiting = afterWaiting(LINGER_MS, () => {
       hasLeftWork = true
       stop()
@@ -161,7 +174,7 @@ function answerOf<Keys extends z.core.$ZodShape>(
   text: string,
   keys: Keys,
 ): Result<AnswerWith<Keys>, string> {
-  if (notFound) return err('cannot be started: the program in its first line is not installed')
+  if (notFound) return err('cannot be started: the interpreter in its #! line is not installed')
   if (code !== 0) {
     const last = trimmedLines(stderr).slice(-3).join('; ')
     return err(last === '' ? (code === undefined ? 'was stopped' : `failed with exit code ${code}`) : last)

@@ -11,9 +11,9 @@ import {abandon, DYING_MS, endGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 
-/** A computer that is reached with OpenSSH. */
+/** A remote host that is reached with OpenSSH. */
 export interface RemoteHost {
-  /** `root@pve1`, or a host name from the configuration of OpenSSH. */
+  /** The SSH destination: `root@pve1`, or a host alias from the OpenSSH configuration. */
   readonly destination: string
   readonly port?: number
   readonly identityFile?: string
@@ -36,15 +36,18 @@ export function addressOf(host: RemoteHost | undefined): string {
 export interface Program {
   readonly command: string
   readonly args: readonly string[]
-  /** Host on which the program runs, through SSH; absent for this computer. */
+  /** The host on which the program runs over SSH. Absent for this machine. */
   readonly host?: RemoteHost | undefined
-  /** Environment variables for secrets, which other users could read in `args`. Only for programs on this computer. */
+  /** Environment variables, used for secrets because other users could read them in `args`. Only for local programs. */
   readonly env?: Readonly<Record<string, string>>
   /** Working directory. Only for local programs. */
   readonly cwd?: string
-  /** Stops the program if it waits for a server for this long. Only for local programs. Its output does not count as progress. */
+  /**
+   * Stops the program if it waits this long for a server, in ms. Printing output does not count as progress. Only for
+   * local programs.
+   */
   readonly stallMs?: number
-  /** Matches the line of its error output that says why it has failed, if that may be followed by many others. */
+  /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
   readonly cause?: RegExp
   /** Runs the program without access to the terminal. An interruption reaches it as SIGINT, as Ctrl-C would. */
   readonly withoutTerminal?: boolean
@@ -62,7 +65,7 @@ export interface Running {
 export interface Ended {
   /** Exit code; absent if the program was killed or not found. */
   readonly code?: number
-  /** The last part of its error output, without trailing line breaks. */
+  /** The end of the program's stderr, without trailing line breaks. */
   readonly stderr: string
   /** The first line that `Program.cause` matches. */
   readonly cause?: string | undefined
@@ -78,22 +81,28 @@ export interface Ended {
 const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 const MAX_STDERR_LENGTH = 4096
 const SSH_FAILED = 255
-/** How the forced command of a deployed key ends if it refuses a request, and how its message starts. */
+/** The exit code and message prefix with which the forced command of a deployed SSH key refuses a request. */
 export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
-/** The nodes share their key lines, but a node that has missed a deployment lacks the program that the line names. */
+/**
+ * Matches the error of a node that missed a deployment. Nodes share `authorized_keys`, so it has the key but not the
+ * key's forced command.
+ */
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
-/** Maximum size of what the shell of another host prints before a program starts, in bytes. */
+/** Maximum size of the login banner that a remote shell may print before a program starts, in bytes. */
 const MAX_GREETING_BYTES = 2 ** 20
-/** Printed over SSH before the output of a program. */
+/** Marker that is printed over SSH before a program's output, to separate it from any login banner. */
 export const MARK = 'homelab:output'
 
-/** Leaves out what comes before the mark: the shell of another host may greet, and its words would become part of an archive. */
+/**
+ * Drops everything before the output marker. A remote shell may print a login banner, which would otherwise end up in
+ * an archive.
+ */
 class AfterMark extends Transform {
   #before: Buffer | undefined = Buffer.alloc(0)
   #left = MAX_GREETING_BYTES
 
-  /** @param onFlood called once if the greeting does not end */
+  /** @param onFlood called once if the login banner exceeds its size limit */
   constructor(private readonly onFlood: () => void) {
     super()
   }
@@ -103,7 +112,7 @@ class AfterMark extends Transform {
     this.#before = Buffer.concat([this.#before, piece])
     const at = this.#before.indexOf(`${MARK}\n`)
     if (at < 0) {
-      // Only its end may contain the beginning of the mark.
+      // Keep only the end of the buffer, which may hold the start of the output marker.
       this.#before = this.#before.subarray(-MARK.length)
       if (this.#left > 0 && (this.#left -= piece.length) <= 0) this.onFlood()
       return done()
@@ -115,15 +124,15 @@ class AfterMark extends Transform {
   }
 }
 
-/** Keeps what programs have reported. */
+/** A cache for the results of external programs. */
 export interface ProgramMemory {
-  /** The state folder, for what must outlast this process. */
+  /** The state folder, for cached data that must outlive this process. */
   readonly folder: string
-  /** Results that are expensive to get again. They may contain secrets. */
+  /** In-memory cache of results that are expensive to compute. They may contain secrets. */
   readonly results: Map<string, unknown>
 }
 
-/** Runs programs on this computer, or on others through SSH. */
+/** Runs external programs on this machine, or on other hosts over SSH. */
 export class Programs {
   readonly #last = new Set<Promise<unknown>>()
 
@@ -133,15 +142,15 @@ export class Programs {
     private readonly isLimited = false,
     /** The `program_timeout`, for programs that have no time limit from `within`. */
     private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
-    /** Time limit of `within`, for other hosts. */
+    /** The time limit from `within`, which is also enforced on remote hosts. */
     private readonly limitMs?: number,
-    /** Returns the hosts of the simulator if the cluster is one. No program may use SSH then. */
+    /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
-    /** Without it, nothing is remembered. */
+    /** Cache for program results. If absent, nothing is cached. */
     readonly memory?: ProgramMemory,
   ) {}
 
-  /** Returns an object that leaves other hosts to the simulator whenever `simulation` returns one. */
+  /** Returns a program runner that sends remote commands to the simulator whenever `simulation` returns one. */
   withSimulation(simulation: Programs['simulation']): Programs {
     return new Programs(
       this.environment,
@@ -154,12 +163,15 @@ export class Programs {
     )
   }
 
-  /** Returns an object whose programs continue after an interruption. */
+  /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
   lasting(): Programs {
     return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation, this.memory)
   }
 
-  /** Runs a function with a time limit. Programs that still run at its end are killed, with all processes that they have started. */
+  /**
+   * Runs a function with a time limit. Programs still running when it expires are killed, along with their child
+   * processes.
+   */
   async within<T>(limitMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
     return withTimeLimit(
       limitMs,
@@ -169,7 +181,7 @@ export class Programs {
     )
   }
 
-  /** Like `within`, but without a time limit: the function ends its programs by calling `cancel`. */
+  /** Runs a function that can kill its own programs by calling `cancel`. Unlike `within`, it has no time limit. */
   async cancellable<T>(work: (programs: Programs, cancel: () => void) => PromiseLike<T>): Promise<T> {
     const cancelled = new AbortController()
     const cancel = (): void => cancelled.abort()
@@ -198,14 +210,14 @@ export class Programs {
   }
 
   /**
-   * Starts a program that streams data. It may run for any time while data moves.
+   * Starts a program that streams data. It has no time limit as long as data keeps moving.
    * @param hasFixedLimit true if the timeout counts from the start instead
    */
   start(program: Program, hasFixedLimit = false): Running {
     const action = this.simulation() && sshAction(program)
     if (action === undefined) return this.#spawn(program, hasFixedLimit)
     const refusal = notSimulated(action)
-    // Callers need streams, which behave like those of an ssh that cannot connect.
+    // Callers need real streams, so start a dummy process that fails like an ssh that cannot connect.
     const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }
@@ -214,7 +226,8 @@ export class Programs {
     const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
     const {isLimited, limitMs, signal} = this
     const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
-    // Not for SSH: it may have started a master connection, which other programs share.
+    // Mark local programs so that their descendants can be killed. Do not mark ssh, whose master connection other
+    // programs may share.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
@@ -235,7 +248,7 @@ export class Programs {
     const greeted = host === undefined ? undefined : stdout.pipe(new AfterMark(onFlood))
     if (greeted !== undefined) {
       Object.defineProperty(child, 'stdout', {value: greeted})
-      // As Node does it with what nobody reads.
+      // Discard unread output when the program exits, as Node does for a child's own stdout.
       child.once('exit', () => greeted.readableFlowing === null && greeted.resume())
       greeted.once('close', () => stdout.destroy())
     }
@@ -248,7 +261,8 @@ export class Programs {
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
-    // The meters of the transfer work on every system. The other counters also work outside of a transfer.
+    // Count progress from two sources: the transfer's meters work on every system, and the process counters also work
+    // outside a transfer.
     const transfer = currentTransfer()
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
@@ -295,7 +309,9 @@ export class Programs {
   }
 
   /**
-   * Runs a program until it ends, and returns its output.
+   * Runs a program to completion, and returns its output. Fails with `not-supported` if it is not installed,
+   * `unreachable` if SSH cannot connect or the program stalls, `permission` if a deployed key may not run it, and
+   * `task-failed` otherwise.
    * @param mostBytes a program that prints more is stopped
    */
   async run(
@@ -337,17 +353,21 @@ export class Programs {
 function sshAction({args, command, env = {}, host}: Program): string | undefined {
   if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`
   if (/(?:^|\/)(?:ssh|scp|sftp)$/.test(command)) return `run ${command}`
-  // restic starts ssh for such repositories.
+  // restic starts ssh for SFTP repositories.
   return [...args, ...Object.values(env)].some((word) => word.startsWith('sftp:'))
     ? 'use an SFTP repository'
     : undefined
 }
 
-/** Ends the program "$@" after $0 seconds. On another host, it would not end with the connection. */
+/**
+ * Shell snippet that kills the program "$@" after $0 seconds. A remote program would otherwise keep running after the
+ * connection closes.
+ */
 export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@"; exec "$@"'
 
 /**
- * Returns the arguments for ssh. It must not ask for a password, or wait forever for a host that is off.
+ * Returns the arguments for ssh, with options so that it never prompts for a password or waits forever for an offline
+ * host.
  * @param limitMs time limit for the program
  */
 function sshWords(
@@ -403,7 +423,7 @@ export function failureOfProgram(
   const last = trimmedLines(stderr).slice(-3).join('; ')
   if (host !== undefined && code === SSH_FAILED) {
     return failure('unreachable', `cannot connect to ${host.destination}: ${last}`, {
-      hint: `This must work without a password: ssh ${host.destination} true`,
+      hint: `This command must work without a password: ssh ${host.destination} true`,
     })
   }
 

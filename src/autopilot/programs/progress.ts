@@ -7,15 +7,21 @@ export interface Pass {
   /** Replaces the action of the transfer during this pass, e.g. `verifying`. */
   readonly action?: string | undefined
   readonly totalBytes?: number | undefined
-  /** Set if the sizes are derived from a count of something else. */
+  /** Set if the byte counts are estimated from another count, such as a number of files. */
   readonly isEstimate?: boolean
-  /** Set if the count pauses for long, so that only the average since the start predicts the remaining time. */
+  /**
+   * Set if progress arrives in large, infrequent steps, so that the remaining time must be estimated from the overall
+   * average.
+   */
   readonly isBatched?: boolean
 }
 
-/** Reports how far a pass has come. */
+/** Reports the progress of one pass over the data. */
 export interface Meter {
-  /** @param totalBytes replaces the total, for programs that find it out while they work */
+  /**
+   * Sets the number of bytes processed so far.
+   * @param totalBytes updates the total, for programs that discover it as they work
+   */
   set(bytes: number, totalBytes?: number): void
   end(): void
 }
@@ -26,19 +32,21 @@ export interface OpenPass extends Pass {
 }
 
 /**
- * The transfer that the calling code is part of. It travels with the call chain, because the code that moves bytes is many layers
- * below the job, and is often shared by several services.
+ * The transfer that the calling code belongs to. It is kept in async context, because the code that moves bytes is many
+ * layers below the job and often shared by several services.
  */
 const current = new AsyncLocalStorage<Transfer>()
 
-/** Collects the passes of one backup, copy, restore or verification. */
+/** Collects the progress of one backup, copy, restore or verification. */
 export class Transfer {
   static #running = 0
-  /** Oldest first. The stages of a pipeline each have a pass, and count the same data. */
+  /**
+   * The active passes over the data, oldest first. Each stage of a pipeline has its own pass and counts the same data.
+   */
   readonly passes = new Set<OpenPass>()
-  /** Grows whenever any pass makes progress. */
+  /** Total bytes that all passes have processed, used to detect stalls. */
   movedBytes = 0
-  /** Replaces the action of the transfer while no data moves. */
+  /** The action to display while no data moves, such as `loading databases`. */
   phase: string | undefined
 
   /** Runs `work`. All meters that it starts, however deep, belong to this transfer. */
@@ -47,7 +55,8 @@ export class Transfer {
     try {
       return await current.run(this, async () => work())
     } finally {
-      // Before Node 24, every promise of the process is slower while the storage is enabled.
+      // Disable AsyncLocalStorage when no transfer runs, because before Node 24 it slows down every promise in the
+      // process.
       if (--Transfer.#running === 0) current.disable()
     }
   }
@@ -57,7 +66,10 @@ export function currentTransfer(): Transfer | undefined {
   return current.getStore()
 }
 
-/** Names a long step that moves no data, such as `loading databases`, in the progress of the current transfer. */
+/**
+ * Shows a phase name such as `loading databases` in the current transfer's progress while `work` runs. Fails only if
+ * `work` fails.
+ */
 export function inPhase<T, E>(phase: string, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
   const transfer = currentTransfer() ?? new Transfer()
   const outer = transfer.phase
@@ -65,7 +77,7 @@ export function inPhase<T, E>(phase: string, work: () => PromiseLike<Result<T, E
   return new ResultAsync(Promise.resolve(work()).finally(() => (transfer.phase = outer)))
 }
 
-/** Starts a pass. Outside of a transfer, the meter has no effect. */
+/** Starts a progress meter for one pass over the data. Outside a transfer, the meter has no effect. */
 export function startMeter(description: Pass = {}, transfer = currentTransfer()): Meter {
   const pass: OpenPass = {...description, bytes: 0}
   transfer?.passes.add(pass)
@@ -89,7 +101,7 @@ export function metered(chunks: Chunks, description: Pass = {}): Chunks {
       for await (const chunk of chunks) {
         bytes += chunk.length
         yield chunk
-        // A large block counts only when the consumer has processed it.
+        // Update the meter after the yield, so that a chunk counts only once the consumer has processed it.
         meter.set(bytes)
       }
     } finally {

@@ -5,7 +5,10 @@ import type {Programs} from './program.js'
 
 type Variables = Readonly<Record<string, string>>
 
-/** The variables of cloud providers that a backend reads with its option `env_auth` (https://rclone.org/s3/#authentication). */
+/**
+ * The cloud provider variables that each rclone backend reads with its `env_auth` option
+ * (https://rclone.org/s3/#authentication).
+ */
 const PROVIDERS = dictionary<RegExp>({
   azureblob: /^AZURE_/,
   azurefiles: /^AZURE_/,
@@ -14,14 +17,16 @@ const PROVIDERS = dictionary<RegExp>({
   s3: /^AWS_/,
   swift: /^(?:OS|ST)_/,
 })
-/** The backends whose flags and variables have a shorter name than their type. */
+/** The rclone backends whose flags and variables use a shorter name than their type. */
 const SHORT_NAMES = dictionary<string>({
   'google cloud storage': 'gcs',
   'google photos': 'gphotos',
   oracleobjectstorage: 'oos',
 })
 const CREDENTIAL = /ACCOUNT|CREDENTIAL|HEADERS|KEY|PASS|SAS_URL|SECRET|TOKEN|USER(?!_AGENT)/
-/** These unlock the config file or a TLS certificate, and belong to no remote. */
+/**
+ * Matches rclone variables that belong to no remote, such as those that unlock its config file or a TLS certificate.
+ */
 const GLOBAL = /^RCLONE_(?:CONFIG|CONFIG_DIR|CONFIG_PASS|PASSWORD_COMMAND|CLIENT_KEY|CLIENT_PASS)$/
 const SECTION = /^\[(.+)\]/
 
@@ -36,11 +41,12 @@ export async function rcloneConfig(
 }
 
 /**
- * The remotes that a repository needs: its own, and those that it wraps, as `crypt`, `alias` and `union` do. A remote is defined in
- * the config file, in variables or in the address (https://rclone.org/docs/#config-file).
+ * The rclone remotes that a restic repository needs: its own, and those that it wraps, as `crypt`, `alias` and `union`
+ * do. A remote is defined in rclone's config file, in variables or in the address
+ * (https://rclone.org/docs/#config-file).
  */
 export class RcloneRemotes {
-  /** The options by the name of the remote. */
+  /** The options of each rclone remote, by remote name. */
   readonly #remotes = new Map<string, Map<string, string>>()
 
   /**
@@ -60,7 +66,7 @@ export class RcloneRemotes {
     return [...this.#remotes.values()].every((options) => options.has('type'))
   }
 
-  /** Returns the config file without the other remotes. */
+  /** Returns rclone's config file with only the remotes that this repository needs. */
   ownConfig(): string {
     const isNeeded = (name: string | undefined): boolean => name === undefined || this.#remotes.has(name)
     return this.#sections()
@@ -68,7 +74,10 @@ export class RcloneRemotes {
       .join('')
   }
 
-  /** True unless a variable is the login of another remote or provider. */
+  /**
+   * True if the repository may need an environment variable, that is, unless it holds credentials for another remote or
+   * provider.
+   */
   needs(name: string): boolean {
     const remotes = [...this.#remotes].map(([remote, options]) => {
       const type = options.get('type') ?? ''
@@ -77,7 +86,7 @@ export class RcloneRemotes {
     if (!name.startsWith('RCLONE_')) {
       return remotes.some(({backend, options}) => {
         const setting = options.get('env_auth') ?? this.variables[`RCLONE_${backend.toUpperCase()}_ENV_AUTH`] ?? ''
-        // Google Cloud Storage falls back to the variables without that option.
+        // rclone's Google Cloud Storage backend uses the provider's variables even without `env_auth`.
         return PROVIDERS[backend]?.test(name) === true && (backend === 'gcs' || /^[t1]/i.test(setting))
       })
     }
@@ -87,7 +96,10 @@ export class RcloneRemotes {
     return !CREDENTIAL.test(name) || remotes.some(({backend}) => name.startsWith(`RCLONE_${backend.toUpperCase()}_`))
   }
 
-  /** The variables of a remote `b2_work` also begin with the prefix of a remote `b2`. */
+  /**
+   * True if a variable configures this rclone remote. A prefix match is not enough: the variables of `b2_work` also
+   * start with the prefix of `b2`.
+   */
   #isOptionOf(remote: string, variable: string): boolean {
     const own = prefixOf(remote)
     const others = [
@@ -101,7 +113,10 @@ export class RcloneRemotes {
     return this.config.split(/^(?=\[)/m)
   }
 
-  /** @param address `NAME:PATH` or `:TYPE:PATH`, either with `,OPTION=VALUE` before the path */
+  /**
+   * Adds an rclone remote and the remotes that it wraps.
+   * @param address `NAME:PATH` or `:TYPE:PATH`, optionally with `,OPTION=VALUE` before the path
+   */
   #add(address: string): void {
     const [, name, inline = ''] = /^(:?[^,/:]+)((?:,(?:"[^"]*"|'[^']*'|[^"',:])*)*):/.exec(address) ?? []
     if (name === undefined || this.#remotes.has(name)) return
@@ -120,7 +135,7 @@ export class RcloneRemotes {
       (option) => options.get(option) ?? this.variables[flag(option)],
     )
     this.#add(remote)
-    // `combine` puts a folder name before each upstream.
+    // Strip the folder name that rclone's `combine` backend puts before each upstream.
     for (const [word, quoted] of upstreams.matchAll(/"([^"]*)"|\S+/g))
       this.#add((quoted ?? word).replace(/^[^:=]*=/, ''))
   }

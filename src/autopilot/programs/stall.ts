@@ -2,19 +2,25 @@ import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_pr
 import fs from 'node:fs'
 import type {Readable} from 'node:stream'
 
-/** Number of checks within a time limit. Checks are counted instead of time, because the machine may be suspended. */
+/**
+ * Number of progress checks per time limit. Counting checks instead of elapsed time avoids false timeouts after the
+ * machine was suspended.
+ */
 export const CHECKS_PER_LIMIT = 8
-/** Anything slower is not progress: the program only repeats a DNS lookup, or keeps a connection alive. */
+/**
+ * Minimum data rate that counts as progress. Below it, a program is only repeating a DNS lookup or keeping a connection
+ * alive.
+ */
 export const MIN_BYTES_PER_SECOND = 32
 const MIN_TICKS_PER_SECOND = 0.8
-/** restic prints this after a failed request, with the name of the file. It retries each request for up to 15 minutes. */
+/** Matches the line that restic prints when it retries a failed request, which it does for up to 15 minutes. */
 const RETRY = /^(\w+\([^,)\n]+).* returned error, retrying after (.*)/gm
-/** A server's answer for a missing file. A retry cannot help. */
+/** Matches a server's error for a missing file, which a retry cannot fix. */
 export const GONE = /(?:does not|doesn't|not) exist|no such file|not found|NoSuchKey/i
 
 /** The resources that a process has used since its start. */
 export interface Usage {
-  /** Read or written, without the output that it printed. */
+  /** Bytes that the process has read or written, excluding its stdout and stderr. */
   readonly bytes: number
   readonly writtenBytes: number
   /** CPU time, in hundredths of a second. */
@@ -52,7 +58,7 @@ export class StallWatch {
     const now = this.#checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
       const before = this.#failing.get(request)
-      // A pause means that the request has succeeded in between.
+      // Restart the count after a long gap between retries, which means that the request succeeded in between.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.#failing.set(request, {first, last: now})
       if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
@@ -73,14 +79,16 @@ export class StallWatch {
     else if (this.#checks - at >= CHECKS_PER_LIMIT) this.#stop()
   }
 
-  /** True if the program waits for its input, or until its output is read. */
+  /** True if the program is blocked by this process: it waits for input, or for its output to be read. */
   #isWaitingForUs(): boolean {
     const {stdin, stdout} = this.child
     return (!stdin.writableEnded && !stdin.writableNeedDrain) || stdout.readableLength > 0
   }
 }
 
-/** Returns undefined if the process has ended, or the system has no /proc. */
+/**
+ * Returns the I/O and CPU usage of a process. Returns undefined if the process has exited or the system has no /proc.
+ */
 export function usageOf({pid, stderr, stdout}: ChildProcess): Usage | undefined {
   try {
     const io = fs.readFileSync(`/proc/${pid}/io`, 'utf8')
@@ -99,9 +107,12 @@ interface Counted {
   readonly bytesWritten?: number
 }
 
-/** Counts the output of a child process for `pipedBytes`. Bun does not, so status lines would look like progress there. */
+/**
+ * Counts a child process's output bytes for `pipedBytes`. Bun does not count them, so status lines would otherwise look
+ * like progress.
+ */
 export function countOutput(pipe: Counted & Readable): void {
-  // Unlike `on`, this does not start the flow of data.
+  // Unlike `on`, `prependListener` does not switch the stream to flowing mode.
   pipe.prependListener('data', (chunk: Buffer | string) => {
     pipe.outputBytes = (pipe.outputBytes ?? 0) + Buffer.byteLength(chunk)
   })

@@ -21,9 +21,9 @@ export async function* splitRecords(chunks: Chunks, separator: string): AsyncGen
     const records = Buffer.from(chunk).toString('latin1').split(separator)
     records[0] = rest + records[0]!
     rest = records.pop()!
-    if (rest.length > 2 ** 27) throw new Error('a record is too long')
+    if (rest.length > 2 ** 27) throw new Error('a record in the data stream is too long')
     yield* records
   }
 
-  if (rest !== '') throw new Error('the last record is incomplete')
+  if (rest !== '') throw new Error('the last record in the data stream is incomplete')
 }

@@ -1,10 +1,13 @@
-/** Without the databases, `for db in $(psql …)` does nothing, and succeeds. */
+/**
+ * Matches a loop over a command's output, such as `for db in $(psql …)`, which silently does nothing if the command
+ * fails.
+ */
 const LOOP = /\bfor\s+\w+\s+in\b[^;\n]*(?:\$\(|`)/
 
 /**
- * For bash: ends lines with such a loop as soon as a command in `$(…)` fails. Conditions and what `||` follows are left alone, and
- * so are programs that fail if they find nothing, and those whose errors are thrown away, as they are expected. $1: number of
- * commands in the pipe, $2: exit code of its first one
+ * Bash prelude that aborts a hook when a command inside `$(…)` fails. It ignores conditions, commands followed by `||`,
+ * programs such as grep that fail when they find nothing, and commands whose errors are discarded. In `watch`, $1 is
+ * the number of commands in the pipe and $2 the exit code of the first.
  */
 const WATCH = `watch() { local expected='(2> ?/dev/null|[$][(]ls )[^;)]*[|] *'; case "$BASH_SUBSHELL $1 $2 $BASH_COMMAND" in
 '0 '* | *' 1 '?' ls '* | *'2> /dev/null'* | *' 1 1 '*'grep '* | *' 1 1 [ '* | *' 1 1 pidof '* | *' '[2-9]' 0 '* | *' '[2-9]' 141 '*) ;;
@@ -13,8 +16,8 @@ trap 'exit 1' USR1; trap 'watch \${#PIPESTATUS[@]} \${PIPESTATUS[0]}' ERR
 `
 
 /**
- * Runs the lines in $2, and stops at the first failure, also within a pipe: `pg_dump … | gzip` must fail if pg_dump does. Not
- * every sh supports this. If there is no suitable shell, lines with a pipe are refused.
+ * Shell script that runs the command in $2 and stops at the first failure, even inside a pipe: `pg_dump … | gzip` must
+ * fail if pg_dump does. If no installed shell supports `pipefail`, commands with a pipe are refused.
  */
 const STRICT = `watch=$1; line=$2; shift 2
 if command -v bash >/dev/null; then exec bash -e -E -o pipefail -c "$watch$line" sh "$@"; fi
@@ -22,12 +25,12 @@ if (set -o pipefail) 2>/dev/null; then exec sh -e -o pipefail -c "$line" sh "$@"
 case $line in *[!\\|]\\|[!\\|]*) echo 'a pipe needs bash, which is not installed' >&2; exit 1 ;; esac
 exec sh -e -c "$line" sh "$@"`
 
-/** Changes to the folder of a Compose project. */
+/** Shell snippet that changes to the folder of a Compose project. */
 const ENTER = 'if [ -d "$1" ]; then cd "$1"; else cd "${1%/*}"; fi\n'
 
 /**
- * Returns the arguments of `sh` for a command of the user that must not fail without being noticed.
- * @param place folder in which it runs, or a file there; by default that of the login
+ * Returns the `sh` arguments that run a user's command so that any failure in it is detected.
+ * @param place the working directory, or a file in it; by default, the login directory
  */
 export function strictly(line: string, place: string | undefined): string[] {
   const watch = LOOP.test(line) && !/\bset \+e/.test(line) ? WATCH : ''

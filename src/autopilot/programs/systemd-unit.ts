@@ -7,8 +7,9 @@ export interface UnitRequest {
 }
 
 /**
- * Restrictions for the daemon. Units of users get only those that work without root. All of them still allow programs such as
- * ssh, restic and docker, backups of all readable files, and restores of files with setgid bits. `full` makes /usr, /boot and /etc read-only, and needs root.
+ * systemd sandboxing options for the daemon. User units get only those that work without root. All of them still allow
+ * ssh, restic and docker, backups of all readable files, and restores of setgid files. `ProtectSystem=full` makes /usr,
+ * /boot and /etc read-only, and needs root.
  */
 const HARDENING = `UMask=0077
 NoNewPrivileges=yes
@@ -25,7 +26,7 @@ ProtectKernelLogs=yes
 ProtectKernelModules=yes
 ProtectKernelTunables=yes`
 
-/** Backups give way to what people are waiting for. */
+/** Lowers the daemon's CPU and I/O priority, so that backups do not slow down interactive work. */
 const PRIORITY = `Nice=10
 IOSchedulingClass=best-effort
 IOSchedulingPriority=7`

@@ -11,20 +11,20 @@ import {
 } from './tar-format.js'
 import {absoluteName} from './tar.js'
 
-/** The index of each name is its type flag. */
+/** The tar entry types, indexed by their type flag. */
 const TYPES = ['file', 'link', 'symlink', 'character-device', 'block-device', 'directory', 'fifo'] as const
 
-/** All that a tar archive says about a file, so that it can be written again without loss. */
+/** All metadata of a tar entry, enough to write the entry again without loss. */
 export interface TarEntry {
-  /** Absolute, without a trailing slash. `..` is not resolved. */
+  /** Absolute path of the entry, without a trailing slash. `..` is not resolved. */
   readonly path: ByteString
   readonly type: (typeof TYPES)[number]
   readonly mode: number
   readonly uid: number
   readonly gid: number
-  /** Seconds since 1970, as a decimal number with up to nine places. */
+  /** Modification time in seconds since 1970, with up to nine decimal places. */
   readonly mtime: string
-  /** In bytes, including holes. */
+  /** File size in bytes, including the holes of a sparse file. */
   readonly size: number
   readonly link?: ByteString
   readonly device?: readonly [major: number, minor: number]
@@ -43,12 +43,12 @@ export type Take = (length: number) => Chunks
 const MAX_EXTENTS = 2 ** 20
 export const ARCHIVE_END = Buffer.alloc(2 * BLOCK)
 
-/** Returns the parts of a file that an archive stores. */
+/** Returns the byte ranges of a file that a tar archive stores: all of it, or the data ranges of a sparse file. */
 export function extentsOf({extents, size}: TarEntry): readonly Extent[] {
   return extents ?? [[0, size]]
 }
 
-/** Returns the zeros that follow data of this length. */
+/** Returns the zero bytes that pad data of this length to a full tar block. */
 export function padding(length: number): Buffer {
   return ARCHIVE_END.subarray(0, padded(length) - length)
 }
@@ -129,7 +129,7 @@ function entryOf(header: TarHeader, block: Buffer): TarEntry {
   }
 }
 
-/** Reads the map before the data of a sparse file (GNU tar manual, "PAX Format, Version 1.0"). */
+/** Reads the extent map that precedes the data of a sparse file (GNU tar manual, "PAX Format, Version 1.0"). */
 async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> {
   const numbers: number[] = []
   for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0);) {
@@ -155,7 +155,7 @@ function integer(value: number | string): number {
   return number
 }
 
-/** Returns what precedes the data of an entry in an archive, with names as `tar --directory=/ ./PATH` writes them. */
+/** Encodes the header blocks of a tar entry, with names as `tar --directory=/ ./PATH` writes them. */
 export function encodeHeader(entry: TarEntry): Buffer {
   const {attributes = [], extents, gid, link, mtime, size, type, uid} = entry
   const name = `.${entry.path}${type === 'directory' && entry.path !== '/' ? '/' : ''}`
@@ -176,7 +176,7 @@ export function encodeHeader(entry: TarEntry): Buffer {
   return Buffer.concat([paxHeader, Buffer.from(inBlocks(records), 'latin1'), header, Buffer.from(map)])
 }
 
-/** The length at the start of a record includes its own digits. */
+/** Encodes a PAX record. Its length prefix counts its own digits. */
 function encodeRecord(key: ByteString, value: ByteString | number): ByteString {
   const text = ` ${key}=${value}\n`
   return `${text.length + String(text.length + String(text.length).length).length}${text}`
@@ -186,7 +186,7 @@ function encodeBlock(name: ByteString, flag: string, size: number, entry: TarEnt
   const {device: [major, minor] = [0, 0], gid, link = '', mode, mtime, uid} = entry
   const block = Buffer.alloc(BLOCK)
   function writeNumber(value: number, offset: number, length: number): void {
-    // A number that does not fit is in the PAX header.
+    // Write 0 if the number does not fit into the field, because the PAX header has the real value.
     block.write((fits(value, length) ? value : 0).toString(8).padStart(length - 1, '0'), offset)
   }
 

@@ -11,7 +11,7 @@ const TYPE_OFFSET = 156
 const EMPTY_BLOCK = Buffer.alloc(BLOCK)
 const NO_BYTES = Buffer.alloc(0)
 
-/** By type flag: the entries that have no contents, whatever size their header claims. */
+/** The tar entry types that have no contents, whatever size their header claims, by type flag. */
 const TYPES_WITHOUT_CONTENTS = dictionary<string>({
   1: 'link',
   2: 'symlink',
@@ -46,7 +46,7 @@ export interface TarHeader {
   readonly storedBytes: number
   /** The size of a sparse file with its holes. */
   readonly sparseBytes: number | undefined
-  /** The name, the link and the pax records without decoding. */
+  /** The entry's name, link target and pax records as undecoded bytes. */
   readonly raw: {
     readonly name: ByteString
     readonly link: ByteString
@@ -54,7 +54,7 @@ export interface TarHeader {
   }
 }
 
-/** `other` stands for padding, the end of the archive, and everything after a defect. */
+/** A piece of a tar stream. `other` covers padding, the end-of-archive marker, and everything after a format error. */
 export type TarPiece =
   | {readonly kind: 'header'; readonly bytes: Buffer; readonly header: TarHeader}
   | {readonly kind: 'contents' | 'other'; readonly bytes: Buffer}
@@ -74,7 +74,10 @@ export class TarSplitter {
   #paddingBytes = 0
   #emptyBlocks = 0
 
-  /** True after the two empty blocks that end an archive. Nothing else reveals an archive that was cut off between two files. */
+  /**
+   * True once the two empty blocks that end a tar archive were seen. They are the only way to detect truncation between
+   * two files.
+   */
   get isComplete(): boolean {
     return this.defect === undefined && this.#emptyBlocks >= 2 && this.pending.length === 0
   }
@@ -122,7 +125,7 @@ export class TarSplitter {
     }
   }
 
-  /** Reads a header together with the extensions before it. Returns undefined if more data is needed. */
+  /** Reads a tar header together with the extension blocks before it. Returns undefined if more data is needed. */
   #headerAt(data: Buffer, start: number): TarPiece | undefined {
     let records = this.#globalRecords
     let longName: string | undefined
@@ -179,14 +182,17 @@ function headerOf(data: Buffer, offset: number, {flag, longLink, longName, recor
     raw: {name, link, records},
     type: emptyType ?? TYPES_WITH_CONTENTS[flag] ?? 'unknown',
     link: toText(link),
-    // The header field cannot hold times before 1970 or after 2242.
+    // Prefer the pax `mtime` record, because the header field cannot hold times before 1970 or after 2242.
     modifiedAt: Number(records.get('mtime') ?? numberAt(data, offset + 136, 12)),
     storedBytes: emptyType === undefined ? size : 0,
     sparseBytes: isSparse ? validSize(records.get('GNU.sparse.realsize') ?? '') : undefined,
   }
 }
 
-/** Only the ustar format has a prefix. GNU's own format uses that field for other data. */
+/**
+ * Reads the file name from a tar header. Only the ustar format has a name prefix; GNU's format uses that field for
+ * other data.
+ */
 function nameAt(data: Buffer, offset: number): string {
   const name = textAt(data, offset, NAME_BYTES)
   const hasPrefix = data[offset + 345] !== 0 && textAt(data, offset + 257, 6) === 'ustar'
@@ -233,7 +239,7 @@ export function numberAt(data: Buffer, start: number, length: number): number {
 }
 
 function validSize(value: number | string): number {
-  // `Number` also accepts forms that tar rejects, such as `0x200`.
+  // Require decimal digits, because `Number` also accepts forms that tar rejects, such as `0x200`.
   const size = typeof value === 'string' && !/^\d+$/.test(value) ? Number.NaN : Number(value)
   if (!Number.isSafeInteger(size) || size < 0) throw new Error('invalid size in a tar header')
   return size
@@ -247,7 +253,7 @@ function checksumOf(data: Buffer, start: number): number {
   return sum
 }
 
-/** Rounds a size up to whole blocks. */
+/** Rounds a size up to a multiple of the tar block size. */
 export function padded(bytes: number): number {
   return Math.ceil(bytes / BLOCK) * BLOCK
 }
@@ -269,7 +275,10 @@ export async function* withoutProcessIds(chunks: Chunks): Chunks {
   if (splitter.pending.length > 0) yield splitter.pending
 }
 
-/** @param blocks a pax header, its records, and the header of a sparse file. Other layouts are returned unchanged. */
+/**
+ * Replaces the process ID in a sparse file's placeholder name with 0.
+ * @param blocks a pax header, its records, and the header of a sparse file. Other layouts are returned unchanged.
+ */
 function withFixedPlaceholder(blocks: Buffer): Buffer {
   const size = numberAt(blocks, SIZE_OFFSET, 12)
   const text = blocks.toString('latin1', BLOCK, BLOCK + size)
@@ -279,15 +288,16 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
     records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
   if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
-  // A placeholder that is long or not ASCII is repeated in a `path` record.
+  // Drop the pax `path` record, in which tar repeats a placeholder name that is long or not ASCII.
   const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
   const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
-  // A process ID has up to seven digits, so its length decides how much of a long name is cut off.
+  // Truncate the name to a fixed length, because the length of the process ID (up to seven digits) decides how much of
+  // a long name tar cut off.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
     withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),
     Buffer.from(kept.padEnd(padded(kept.length), '\0'), 'latin1'),
-    // A trailing slash would make it a directory.
+    // Remove a trailing slash, which would turn the tar entry into a directory.
     withField(blocks.subarray(-BLOCK), 0, name.replace(/\/$/, '').padEnd(NAME_BYTES, '\0')),
   ])
 }
@@ -313,7 +323,7 @@ export function withRecords(blocks: Buffer, records: Readonly<Record<string, str
 function paxRecord(key: string, value: string): Buffer {
   const text = ` ${key}=${value}\n`
   const bytes = Buffer.byteLength(text)
-  // The length includes its own digits.
+  // The length prefix of a pax record counts its own digits.
   const digits = String(bytes + String(bytes).length).length
   return Buffer.from(`${bytes + digits}${text}`)
 }

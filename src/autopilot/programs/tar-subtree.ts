@@ -12,8 +12,8 @@ export interface Subtree {
 }
 
 /**
- * Reduces a tar archive to a subtree and the directories above it. Headers are copied, so that all attributes survive. Reads the
- * input to its end, because it may only be checked there.
+ * Filters a tar archive down to one subtree and its parent directories. Headers are copied, so all attributes survive.
+ * Reads the whole input, because its integrity may only be checked at the end.
  * @throws if the archive is invalid or incomplete
  */
 export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtree): Chunks {

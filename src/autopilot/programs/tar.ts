@@ -3,16 +3,22 @@ import type {Program} from './program.js'
 import {drain, type Chunks} from './streams.js'
 import {padded, TarSplitter, type TarHeader} from './tar-format.js'
 
-/** Options that preserve all attributes of files. They need GNU tar. */
+/** GNU tar options that preserve all file attributes. */
 export const ATTRIBUTES = ['--acls', '--xattrs', '--xattrs-include=*', '--numeric-owner']
 
-/** By default, pax headers contain access times, and older versions of tar add their process ID and the current time. */
+/**
+ * Makes tar's output reproducible. By default, pax headers contain access times, and older versions add their process
+ * ID and the current time.
+ */
 const REPRODUCIBLE = '--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,delete=atime,delete=ctime'
 
-/** Accepted exit codes. 1 means that a file changed while it was read. */
+/** The tar exit codes that count as success. 1 means that a file changed while it was read. */
 export const TAR_ACCEPTED = [0, 1]
 
-/** Files and directories that were made for a backup. `folder + path` is stored as `path`, and no pattern applies to it. */
+/**
+ * Temporary files created for a backup, such as database dumps. `folder + path` is stored as `path`, and exclude
+ * patterns do not apply.
+ */
 export interface StagedFiles {
   readonly folder: string
   readonly paths: readonly string[]
@@ -34,7 +40,7 @@ interface Selection {
 export function packingProgram(selection: Selection, excludedPaths: readonly string[] = [], root = '/'): Program {
   const {host, paths, staged} = selection
   const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
-  // Patterns apply only to the paths after them.
+  // List staged files first, because tar applies exclude patterns only to the paths that follow them.
   const unfiltered = staged === undefined ? [] : [withoutPrefix(staged.folder), ...stagedNames(staged)]
   const filters = paths.length === 0 ? [] : exclusions(selection, excludedPaths)
   const filtered = paths.map((path) => relative(path))
@@ -50,7 +56,10 @@ export function stagedNames({folder, paths}: StagedFiles): string[] {
   return paths.map((path) => relative(folder + path))
 }
 
-/** Returns the option that removes a folder from the start of all names. The flag S keeps the targets of symbolic links. */
+/**
+ * Returns the tar option that strips a folder from the start of all names. The `S` flag leaves symbolic link targets
+ * unchanged.
+ */
 function withoutPrefix(folder: string): string {
   const pattern = relative(folder).replaceAll(/[\\.*[^$,]/g, String.raw`\$&`)
   return `--transform=s,^${pattern}/,./,S`
@@ -60,7 +69,7 @@ function withoutPrefix(folder: string): string {
 export function listingProgram(selection: Selection, files: readonly string[], root = '/'): Program {
   const options = ['--create', '--file=/dev/null', '--verbose', '--quoting-style=literal']
   const names = files.map((file) => relative(file))
-  // Patterns that follow `--no-recursion` would no longer match the contents of a folder.
+  // Put the exclude patterns before `--no-recursion`, or they would no longer match the contents of a folder.
   const args = [...options, `--directory=${root}`, ...exclusions(selection, []), '--no-recursion']
   return {command: 'tar', host: selection.host, args: [...args, '--', ...names]}
 }
@@ -101,8 +110,9 @@ export function unpackingProgram(target: string, host: Program['host']): Program
 }
 
 /**
- * Returns patterns for tar and restic that match only below the given paths. Unchanged, `cache` would also exclude all of
- * /mnt/cache/app. A trailing slash means the contents of matching folders, which neither program supports.
+ * Rewrites exclude patterns for tar and restic so that they match only below the backup paths. Otherwise, `cache` would
+ * exclude all of /mnt/cache/app. A trailing slash selects the contents of matching folders, which neither program
+ * supports natively.
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
   return patterns.flatMap((given) => {
@@ -121,7 +131,10 @@ export function exactly(path: string): string {
   return path.replaceAll(/[\\*?[]/g, String.raw`\$&`)
 }
 
-/** As for restic and shells, only `**` stands for several folders. `.*` must not match the `.` before all paths. */
+/**
+ * Returns the tar options for one exclude pattern. As in restic and shells, only `**` matches across folders. `.*` must
+ * not match the `.` that starts every path.
+ */
 function excluding(pattern: string): string[] {
   const isDeep = pattern.includes('**')
   return [`--${isDeep ? '' : 'no-'}wildcards-match-slash`, `--exclude=${pattern.replace(/^\.\*/, '.?*')}`]
@@ -140,8 +153,8 @@ export function absoluteName(name: string): string {
 /** A file in an archive. */
 export interface ArchivedFile {
   /**
-   * Absolute and without a trailing slash: `./srv/app/` from tar and `srv/app/` from restic are listed as `/srv/app`.
-   * `..` is not resolved, so consumers must check for it.
+   * Absolute path without a trailing slash: `./srv/app/` from tar and `srv/app/` from restic are both listed as
+   * `/srv/app`. `..` is not resolved, so consumers must check for it.
    */
   readonly path: string
   /** `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
@@ -149,7 +162,7 @@ export interface ArchivedFile {
   readonly sizeBytes?: number | undefined
   /** Modification time in whole seconds since 1970. */
   readonly modifiedAt?: number | undefined
-  /** Checksum of the contents. Holes count as zeros. */
+  /** SHA-256 of the file's contents. The holes of a sparse file count as zeros. */
   readonly sha256?: string | undefined
   readonly link?: string
 }
@@ -169,7 +182,7 @@ export class TarListing {
     private readonly onData: (data: Uint8Array) => void = () => {},
   ) {}
 
-  /** Passes the data on unchanged, and reads the file list from them. Errors in the archive are reported by `end`. */
+  /** Passes a tar stream through unchanged while listing its files. Errors in the archive are reported by `end`. */
   async *through(chunks: Chunks): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       if (this.#error === undefined) await this.#read(chunk).catch((error: Error) => (this.#error = error))
@@ -181,9 +194,10 @@ export class TarListing {
 
   /** Call this after the data was read. Rejects if the archive was invalid or incomplete, or if a callback threw. */
   end(): Promise<void> {
-    // The consumer may have stopped early, even before the first byte.
+    // Require that the stream was read to its end, because the consumer may have stopped early, even before the first
+    // byte.
     if (this.#error === undefined && this.#isRead && this.#splitter.isComplete) return Promise.resolve()
-    return Promise.reject(this.#error ?? new Error(this.#splitter.defect ?? 'its end is missing'))
+    return Promise.reject(this.#error ?? new Error(this.#splitter.defect ?? 'the end of the archive is missing'))
   }
 
   async #read(chunk: Uint8Array): Promise<void> {
@@ -253,7 +267,9 @@ export async function listTar(chunks: Chunks, onFile: (file: ArchivedFile) => vo
 const END_BYTES = 1024
 const ZEROS = new Uint8Array(65_536)
 
-/** Checks the end of a streamed archive. Nothing else reveals an archive that was cut off between two files. */
+/**
+ * Checks that a streamed tar archive has its end marker, which is the only way to detect truncation between two files.
+ */
 export class ArchiveEnd {
   #last = Buffer.alloc(0)
 

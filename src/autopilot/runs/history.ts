@@ -23,10 +23,10 @@ export interface StepRow {
   readonly startedAt?: string
   readonly endedAt?: string
   readonly upid?: string
-  /** The new backup, or the problem. */
+  /** One-line summary of the step, such as the ID of the new backup or the error message. */
   readonly summary?: string
   readonly result?: Step['result']
-  /** What was done, in this order. */
+  /** The progress messages of the step, oldest first. */
   readonly phases?: readonly {readonly time: string; readonly text: string}[]
 }
 
@@ -40,7 +40,10 @@ export function runRow({failed, id, kind, ok: succeeded, startedAt, steps}: Run)
   return {run: id, kind, startedAt: new Date(startedAt).toISOString(), outcome, ok: succeeded, failed, open}
 }
 
-/** Returns the steps that the last run of a kind has begun and not completed, without those that are being worked on. */
+/**
+ * Returns each service's latest step of a run kind if it was started but never finished. Steps that are still running
+ * are omitted.
+ */
 export function interruptedSteps(state: AutopilotState, kind: RunKind, services: readonly string[]): ServiceStep[] {
   const active = state.activeRuns()
   return services.flatMap((service) => {
@@ -50,6 +53,7 @@ export function interruptedSteps(state: AutopilotState, kind: RunKind, services:
   })
 }
 
+/** Returns the steps of a run. Fails with `not-found` if the run does not exist. */
 export function runSteps(state: AutopilotState, run: string): Result<StepRow[], Failure> {
   const steps = state.steps(run)
   if (steps.length === 0)
@@ -57,17 +61,17 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
   return ok(steps.map((step) => stepRow(step)))
 }
 
-/** Says what an update or a rollback has changed. */
+/** Summarizes what an update or a rollback changed. */
 function changeOf({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
   if (Array.isArray(updates))
     return updates.length === 0 ? 'nothing to install' : updatesText(updates as readonly AvailableUpdate[])
-  return typeof wayBack === 'string' ? `back to ${wayBack}` : undefined
+  return typeof wayBack === 'string' ? `rolled back to ${wayBack}` : undefined
 }
 
 export function stepRow({endedAt, outcome, phases, result, service, startedAt, state, upid}: Step): StepRow {
   const time = (value: number | undefined): string | undefined =>
     value === undefined ? undefined : new Date(value).toISOString()
-  // An update names the backup that it made first, but is summarized by what it installed.
+  // Summarize an update by what it installed, even though its result also names the pre-update backup.
   const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
   const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeOf(result) : phases?.at(-1)?.text)
   return {

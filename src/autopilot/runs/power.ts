@@ -12,7 +12,7 @@ export interface PowerResult {
   readonly status: 'running' | 'stopped'
 }
 
-/** Runs that start or stop services of all types, one after the other. */
+/** Base class for runs that start or stop services, one at a time. */
 abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
   protected abstract override readonly kind: PowerChange
 
@@ -37,7 +37,7 @@ abstract class PowerRuns extends ServiceRuns<PowerResult, RunOptions> {
     const {name, type} = service
     const {messages} = this.autopilot.state
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
-      fail('not-supported', `cannot ${kind} ${name}: nothing of type ${type} runs by itself`))
+      fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))
     return changed.map(() => {
       if (kind === 'start') messages.unmute(name)
       else messages.mute(name, undefined)
@@ -50,7 +50,7 @@ export class StartRuns extends PowerRuns {
   protected readonly kind = 'start'
 }
 
-/** Nothing is reported about a stopped service until it works again. */
+/** Stops services and mutes their alerts until they are healthy again. */
 export class StopRuns extends PowerRuns {
   protected readonly kind = 'stop'
 }

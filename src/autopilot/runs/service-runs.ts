@@ -15,15 +15,15 @@ import {Outbox} from '../channels/outbox.js'
 
 export interface RunOptions {
   readonly parallel: number
-  /** True if the daemon has started the run. What it misses is made up for later. */
+  /** True if the daemon started the run on schedule. The daemon retries missed steps later. */
   readonly isScheduled?: boolean
-  /** The run that has started this one. It holds the lock of the service, and keeps it throughout. */
+  /** ID of the run that started this one. The parent run holds the service's lock throughout. */
   readonly parent?: string
   readonly signal: AbortSignal
   readonly onDone?: (service: string) => void
-  /** Called with a description of the present phase, to show the progress. */
+  /** Called with a description of the current phase, for the progress display. */
   readonly onPhase?: (text: string) => void
-  /** Called with what the user should know at once. */
+  /** Called with a message that the user should see immediately. */
   readonly onNote?: (text: string) => void
 }
 
@@ -32,29 +32,31 @@ export interface RunResult<T> {
   readonly results: readonly TargetResult<T>[]
 }
 
-/** The notification about a result. */
+/** The notification to send about the result of a step. */
 export interface Notice {
   readonly event: NotificationEvent
   readonly text: string
 }
 
 /**
- * Base of runs that do something for several services or nodes. A run is recorded before it starts, so that it can be continued
- * after an interruption. Only one run at a time can work on the same service or node.
+ * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
+ * that it can be resumed after an interruption. Only one run at a time can work on a service or node.
  */
 export abstract class Runs<Target extends {readonly name: string}, T extends object, Options extends RunOptions> {
   constructor(protected readonly autopilot: Autopilot) {}
 
   protected abstract readonly kind: RunKind
-  /** True if steps can be made up for that failed only because something was away. */
+  /** True if steps that failed only because a host or storage was unreachable are retried later. */
   protected readonly canRepeat: boolean = false
-  /** True if a missed step sends no alert of its own, because one is sent when its result has become too old. */
+  /**
+   * True if a missed step sends no alert, because a separate alert fires once the last successful result is too old.
+   */
   protected readonly alertsByAge: boolean = false
   /** True if the first failure ends the run. */
   protected readonly failFast: boolean = false
 
   /**
-   * Does the work for a target, or what remains of it.
+   * Performs or resumes the step for one target.
    * @param before the recorded progress of an interrupted attempt
    */
   protected abstract work(run: string, target: Target, options: Options, before: Step): Promise<Result<T, Failure>>
@@ -69,15 +71,15 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   }
 
   /**
-   * Records a new run, and returns its id. `resume` starts it.
-   * @param isScheduled the run also does what earlier ones have missed
+   * Records a new run and returns its ID. Call `resume` to start it.
+   * @param isScheduled true if the run replaces the missed steps of earlier runs
    */
   plan(targets: readonly Target[], isScheduled = false): string {
     const {settings, state, timing} = this.autopilot
     const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
     state.transaction(() => {
-      // What was waiting for another run all the time was not reported yet.
+      // Steps that stayed blocked by another run's lock have sent no alert yet, so send it now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true) this.notify(service, failure('locked', String(result?.['message'])))
       state.addRun(run, this.kind, names, settings.file)
@@ -86,7 +88,10 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     return run
   }
 
-  /** Carries out the unfinished steps of a run. Work that a step has already started is looked for, and not started again. */
+  /**
+   * Runs the unfinished steps of a run. A task that a step has already started is picked up instead of being started
+   * again. Fails with `not-found` if the run or one of its services no longer exists.
+   */
   async resume(run: string, options: Options): Promise<Result<RunResult<T>, Failure>> {
     const steps = this.autopilot.state.steps(run)
     if (steps.length === 0)
@@ -123,10 +128,11 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
       const made = results.flatMap((one) => (one.ok ? (missed.get(one.target) ?? []) : []))
-      // The monitoring may be off, or has not looked at the cluster since.
+      // Send the recovery alert from here, because monitoring may be off or may not have checked the cluster since the
+      // outage.
       for (const name of new Set(made)) {
         const count = made.filter((one) => one === name).length
-        const text = `it answers again. ${counted(count, `missed ${this.kind}`)} made up for`
+        const text = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
         this.autopilot.part(Outbox).queue('service_recovered', name, text)
       }
 
@@ -153,11 +159,11 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     })
   }
 
-  /** Reports what was missed because something is away, with one message for each cause. */
+  /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     const next = isScheduled
-      ? 'It is tried again until the next scheduled time'
-      : `To make up for it: homelab autopilot resume ${run}`
+      ? 'The autopilot keeps retrying until the next scheduled run'
+      : `To retry: homelab autopilot resume ${run}`
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
@@ -171,12 +177,12 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const away = missed[0] && awayOf(missed[0])
       if (away !== undefined) {
         const remedy = isScheduled
-          ? 'They are made up for automatically.'
-          : `To make up for them: homelab autopilot resume ${run}`
+          ? 'They are retried automatically.'
+          : `To retry them: homelab autopilot resume ${run}`
         const effect = `Missed ${this.kind}s: ${names.join(', ')}. ${remedy}`
         this.autopilot.part(Outbox).queue(away.event, away.name, away.text, {effect})
       } else {
-        // Messages with the same text become one.
+        // Use the same text for every service, so that the notifications are merged into one.
         const failed = failure('unreachable', String(message), {hint: [hint, next].filter(Boolean).join('\n')})
         for (const name of names) this.notify(name, failed)
       }
@@ -199,7 +205,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const {details, kind, message} = started.error
       const isMissed = this.canRepeat && options.isScheduled === true
       const isNew = state.step(run, name)?.state === 'planned'
-      // What has begun stays open. If another process is continuing the same run, that process records the result.
+      // Leave a started step open for `resume`. If another process is resuming the same run, that process records the
+      // result.
       if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
       return err(started.error)
     }
@@ -210,10 +217,10 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       return ok(before.result as T)
     }
 
-    // A later run has taken over this step since this one was resumed.
+    // A later run took over this step after this run was resumed.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
-      return err(failure('conflict', `a later run does the ${this.kind} of ${name}`))
+      return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))
     }
 
     let last = ''
@@ -234,9 +241,9 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         state.closeMissed(this.kind, [name], run)
       } else {
         const {details, hint, kind, message} = result.error
-        // The progress is kept, so that an interrupted step can be continued.
+        // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
-        // A step that has begun is not repeated from its start.
+        // A step with recorded progress never counts as missed, because a retry would start it from scratch.
         const isMissed = this.canRepeat && isAway(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
         const {dependency, node, reason} = details ?? {}
@@ -269,7 +276,7 @@ export abstract class ServiceRuns<T extends object, Options extends RunOptions> 
       ? ok(services.filter(({name}) => names.includes(name)))
       : err(
           failure('not-found', `service ${gone} of this run is not in ${file}`, {
-            hint: 'Add it again, or start a new run',
+            hint: 'Add the service to the config file again, or start a new run',
           }),
         )
   }
@@ -289,7 +296,10 @@ function missedIn(steps: readonly Step[]): Step[] {
   return steps.filter(({outcome}) => outcome === 'missed')
 }
 
-/** Returns what was away when a step was missed, if the monitoring reports that as well: the whole cluster, its quorum, the node of a guest, or a dependency. */
+/**
+ * Returns the outage that made a step miss its run, if monitoring also reports that outage: an unreachable cluster,
+ * lost quorum, an offline node, or a failed dependency.
+ */
 function awayOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'text'> | undefined {
   const {dependency, kind, message, node, reason} = result
   if (typeof dependency === 'string') return {event: 'service_down', name: dependency, text: String(message)}
@@ -301,7 +311,7 @@ function awayOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'tex
   return {event: 'node_down', name: monitored('node', node).name, text: `${node} is offline`}
 }
 
-/** What a failed run of each kind is a problem of. */
+/** The alert topic under which failures of each run kind are reported. */
 const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
   backup: 'backup',
   copy: 'backup',

@@ -10,11 +10,14 @@ import {parseList} from '../state/database.js'
 import {isAlive} from '../state/holder.js'
 
 const SAMPLE_MS = 1000
-/** The rate is the average of this many samples. restic reports a copy in steps of 16 MiB, which may be minutes apart. */
+/**
+ * Number of samples over which the transfer rate is averaged. restic reports copy progress in 16 MiB steps, which may
+ * be minutes apart.
+ */
 const RATE_SAMPLES = 300
-/** Other processes get every fifth sample, so short transfers write nothing. */
+/** Only every fifth progress sample is written to disk for other processes, so short transfers write nothing. */
 const SAMPLES_PER_WRITE = 5
-/** A file that was not renewed for this long is obsolete. Without /proc, nothing else shows that its process was killed. */
+/** Age at which a progress file counts as stale. Without /proc, this is the only sign that its process was killed. */
 const OBSOLETE_MS = 120_000
 
 interface Sample {
@@ -41,7 +44,7 @@ export class Transfers {
     this.#context = installation
   }
 
-  /** Runs `work`, and reports the meters that it starts. */
+  /** Runs `work` as a transfer, and reports the progress of the byte meters that it starts. */
   track<T, E>(label: TransferLabel, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
     const transfer = new Transfer()
     this.#active.set(transfer, label)
@@ -49,7 +52,7 @@ export class Transfers {
     return new ResultAsync(transfer.run(work).finally(() => this.#end(transfer)))
   }
 
-  /** Measures and reports all transfers of this object. */
+  /** Samples and reports the progress of all transfers that this instance tracks. */
   sample(): void {
     const statuses = [...this.#active].map(([transfer, label]) => this.#statusOf(transfer, label))
     this.#context.onProgress?.(statuses)
@@ -65,7 +68,7 @@ export class Transfers {
         if (isCurrent && isAlive(holder)) return parseList<TransferStatus>(fs.readFileSync(file, 'utf8'))
         fs.rmSync(file)
       } catch {
-        // The transfer has just ended.
+        // The progress file was deleted because its transfer just ended.
       }
 
       return []
@@ -101,7 +104,7 @@ export class Transfers {
 
     const status = {name, action: pass.action ?? action, bytes, ...defined({bytesPerSecond})}
     const totalBytes = pass.totalBytes ?? expectedBytes
-    // An estimate that was exceeded says nothing about the rest.
+    // Once a transfer exceeds its estimated size, the remaining time is unknown.
     if (!totalBytes || bytes > totalBytes) return status
     const isEstimate = pass.totalBytes === undefined || pass.isEstimate === true
     const remainingSeconds = bytesPerSecond ? Math.ceil((totalBytes - bytes) / bytesPerSecond) : undefined
@@ -115,7 +118,7 @@ export class Transfers {
     try {
       if (statuses.length === 0) {
         fs.rmSync(file, {force: true})
-        // Reading also deletes the files of killed processes.
+        // Listing all transfers also deletes the progress files of killed processes.
         this.all()
       } else {
         fs.mkdirSync(folder, {recursive: true, mode: 0o700})

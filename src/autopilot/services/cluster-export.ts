@@ -16,11 +16,14 @@ const RESTORED_FILES: ServiceFiles = {
   paths: async () => ok([]),
   checkInPlace: async () =>
     fail('not-supported', 'an export of the cluster cannot be restored in place', {
-      hint: 'Use --to DIR, and then: homelab proxmox apply -f DIR',
+      hint: 'Restore it to a folder with --to DIR, then run: homelab proxmox apply -f DIR',
     }),
 }
 
-/** The recovery bundle, which includes the cluster as resource files. Config files cannot list this kind. */
+/**
+ * The internal service type for the recovery bundle, which includes the cluster configuration as resource files. Config
+ * files cannot use this type.
+ */
 export const clusterExport: ServiceKind = {
   type: CLUSTER_EXPORT,
   description: 'The daily export of the cluster.',
@@ -29,11 +32,18 @@ export const clusterExport: ServiceKind = {
     ...fileRestorer(service, RESTORED_FILES, autopilot),
     check: () =>
       autopilot.settings.monitoring.cluster ? new ResultAsync(autopilot.cluster()).map(() => undefined) : okAsync(),
-    capture: () => failAsync('not-supported', 'each destination gets its own recovery bundle'),
+    capture: () =>
+      failAsync(
+        'not-supported',
+        'the recovery bundle cannot be captured once for all destinations, because each gets its own',
+      ),
   }),
 }
 
-/** Exports the cluster. If nothing at all can be read, it fails with the first cause. */
+/**
+ * Exports the cluster configuration. Fails with the connection failure, or with the first read failure if no resource
+ * could be read or the export was interrupted.
+ */
 export function readCluster(autopilot: Autopilot): Async<Export> {
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
@@ -45,7 +55,10 @@ export function readCluster(autopilot: Autopilot): Async<Export> {
   })
 }
 
-/** One component per incomplete kind, because an offline node can make hundreds of resources unreadable. */
+/**
+ * Returns one excluded component per resource kind that could not be fully exported. Grouping matters because an
+ * offline node can make hundreds of resources unreadable.
+ */
 export function gapsIn({unreadable}: Export): Component[] {
   return [...new Set(unreadable.map(({kind}) => kind))].map((name) => {
     const {hint, message} = unreadable.find(({kind}) => kind === name)!.failure
@@ -54,8 +67,9 @@ export function gapsIn({unreadable}: Export): Component[] {
 }
 
 /**
- * Packs texts in memory. Notes of guests can contain passwords, so no temporary file is written, and the modes are private.
- * @param files by relative path, which must be ASCII and at most one folder deep
+ * Builds a tar archive of text files in memory. Guest notes can contain passwords, so no temporary file is written and
+ * the file modes are private.
+ * @param files contents by relative path, which must be ASCII and at most one folder deep
  * @param now ms since 1970
  */
 export function tarOfTexts(files: ReadonlyMap<string, string>, now: number): Stream {

@@ -39,10 +39,10 @@ export const compose: ServiceKind = {
       'Bind mounts of a `docker` service that are not backed up, such as a media library, by their paths on the host. Unlike with `exclude`, other mounts inside these folders are still backed up.',
     ),
   },
-  withoutFiles: 'add a second service of type generic; bind mounts and volumes are found',
+  withoutFiles: 'add a second service of type generic; bind mounts and volumes are backed up automatically',
   read: (fields) => {
     const {compose: place, container, project} = fields as Readonly<Record<string, string | undefined>>
-    // tar would restore files elsewhere if their paths contained `..`.
+    // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.
     const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
     return defined({compose: place && posix.resolve(place), container, project, excludedMounts})
   },

@@ -26,13 +26,13 @@ export const esxi: ServiceKind = {
     ),
     restore_datastore: optional(
       text,
-      'ESXi datastore for restored VMs and for the VMs of restore tests. Default: the datastore on which each disk was.',
+      'ESXi datastore for restored VMs and for the VMs of restore tests. Default: the original datastore of each disk.',
     ),
   },
   withoutFiles: 'add a second service of type generic',
   read: ({esxi: vm}: Pick<ServiceSettings, 'esxi'>) => (vm === undefined ? {} : {esxi: vm}),
   missing({update}) {
-    // Without an address, the update would be installed on this machine.
+    // Require `update.host`, because the update would otherwise be installed on this machine instead of the VM.
     const {host, strategy} = Object(update) as Fields
     return update === undefined || host !== undefined || strategy === 'plugin'
       ? []

@@ -6,7 +6,9 @@ import type {Found, ServiceKind} from './kind.js'
 
 export type TypedFound = Found & {readonly type: string}
 
-/** Finds the services of some kinds on a host. Their scripts run as one, in the given order. */
+/**
+ * Discovers services of the given types on a host. The discovery scripts run as one shell script, in the given order.
+ */
 export function findServices(
   kinds: readonly ServiceKind[],
   host: RemoteHost | undefined,

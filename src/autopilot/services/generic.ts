@@ -1,7 +1,7 @@
 import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings, listedFiles, missingPaths} from './paths.js'
 
-/** Folders and files. */
+/** The service type for a plain list of folders and files. */
 export const generic: ServiceKind = {
   type: 'generic',
   description:

@@ -6,7 +6,7 @@ import {text} from '../settings/fields.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {fromHypervisor, type ServiceKind} from './kind.js'
 
-/** A virtual machine of Proxmox VE. */
+/** The service type for a Proxmox VE virtual machine. */
 export const vm: ServiceKind = {
   type: 'vm',
   description:
@@ -30,7 +30,7 @@ export const vm: ServiceKind = {
   ...fromHypervisor(proxmoxGuest),
 }
 
-/** A container of Proxmox VE. */
+/** The service type for a Proxmox VE container. */
 export const lxc: ServiceKind = {
   ...vm,
   type: 'lxc',

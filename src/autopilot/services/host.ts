@@ -7,14 +7,14 @@ import {checkPaths, locate, withLinkTargets} from '../sources/paths.js'
 import {fromFiles, type ServiceKind} from './kind.js'
 import {fileSettings} from './paths.js'
 
-/** The configuration of a Proxmox VE node, which is needed to replace it by a new installation. */
+/** The configuration files needed to replace a Proxmox VE node with a fresh installation. */
 const NODE_PATHS = ['/etc/pve', '/etc/network/interfaces', '/etc/hosts', '/etc/hostname']
 /** The database behind /etc/pve. It must not be replaced on a running node. */
 const DATABASE = '/var/lib/pve-cluster/config.db'
 const OPTIONAL_PATHS = [...BOOT_PATHS, COROSYNC_KEY]
 const OTHER_PATHS = ['/etc']
 
-/** The configuration of a computer. */
+/** The service type for the system configuration of a host. */
 export const host: ServiceKind = {
   type: 'host',
   description:
@@ -26,7 +26,7 @@ export const host: ServiceKind = {
     database: DATABASE,
     optionalPaths: OPTIONAL_PATHS,
     inPlaceWarning:
-      'the configuration of packages and users that were added after the backup is moved aside, too; to restore less, use --path',
+      'this restore also moves aside the configuration of packages and users added after the backup; to restore only some files, use --path',
     async restorable(service, programs) {
       const paths = service.paths.length > 0 ? ok(service.paths) : await defaultPaths(service, programs)
       return paths.isErr() ? paths : ok(await withLinkTargets(paths.value, service.host, programs))
@@ -34,9 +34,13 @@ export const host: ServiceKind = {
     async checkInPlace(service, programs) {
       const isNode = (await pathsOf(service, programs)).map((paths) => paths.includes(DATABASE)).unwrapOr(false)
       if (!isNode) return ok(undefined)
-      return fail('not-supported', `cannot restore ${service.name} in place: its node is using these files`, {
-        hint: `Use --to DIR, and copy what you need. To replace all of /etc/pve: systemctl stop pve-cluster, copy ${DATABASE}, and restart the node`,
-      })
+      return fail(
+        'not-supported',
+        `cannot restore ${service.name} in place: the running Proxmox VE node is using these files`,
+        {
+          hint: `Use --to DIR, and copy what you need. To replace all of /etc/pve: systemctl stop pve-cluster, copy ${DATABASE}, and restart the node`,
+        },
+      )
     },
   }),
 }

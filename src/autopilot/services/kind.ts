@@ -22,76 +22,90 @@ export interface Missing {
   readonly remedy: string
 }
 
-/** How services of a kind are found on a host, to write a first config file. */
+/** Discovers services of one type on a host, for `autopilot init`. */
 export interface Finder {
   /** Shell script that prints a line for each service: the type of the service, a space, and its name or folder. */
   readonly script: string
-  /** Returns the services for a line of the script. */
+  /** Converts one output line of the discovery script to services. */
   read(place: string, host: RemoteHost | undefined, programs: Programs): ResultAsync<readonly Found[], Failure>
 }
 
 /** A service that was found on a host. */
 export interface Found {
   readonly name: string
-  /** Default: the type of the kind whose finder has found the service. */
+  /** The service type. Default: the type whose discovery script found the service. */
   readonly type?: string
-  /** What the user should know about the proposed settings. */
+  /** A note for the user about the proposed settings. */
   readonly note?: string
-  /** The key that stores this name if the service is named differently in the config file. */
+  /**
+   * The config key that keeps the discovered name (such as `domain`) if the service gets a different name in the config
+   * file.
+   */
   readonly nameSetting?: string
   /** The settings that identify the service on its host. */
   readonly settings?: Fields
-  /** Further settings for the config file. */
+  /** Additional settings to write to the config file. */
   readonly options?: Fields
 }
 
-/** A kind of service. Each has its own file with everything that is specific to it. */
+/** A service type, such as `vm` or `docker`. Each type is defined in its own file. */
 export interface ServiceKind {
   /** The `type` of the service in the config file. */
   readonly type: string
-  /** Explains the type in editors and in the reference. */
+  /** Description of the service type, shown in editors and in the reference documentation. */
   readonly description: string
-  /** Settings in the config file, besides those that all services have. */
+  /** The config keys of this service type, in addition to those that all services have. */
   readonly settings: Readonly<Record<string, z.ZodMiniType>>
-  /** What to do instead of using settings for files that this kind does not have. */
+  /**
+   * The hint to show when a file setting such as `backup_paths` is used with a service type that does not support it.
+   */
   readonly withoutFiles?: string
-  /** Converts these settings. Default: the autopilot needs none of them. */
+  /** Converts the type-specific config keys to service settings. Omit it if there is nothing to convert. */
   read?(settings: Fields): Partial<ServiceSettings>
   /** Returns required settings that are missing. */
   missing?(settings: Fields): readonly Missing[]
-  /** Returns the health checks of services that have none in the config file, without their time limits. */
+  /** Returns the built-in health checks (without timeouts) for a service that has none in the config file. */
   checks?(service: Partial<ServiceSettings>): readonly (Fields & {readonly type: string})[]
   readonly finder?: Finder
   /** Set if the service describes the NAS system of its host. All other services on that host depend on it. */
   readonly platform?: {
     readonly storage: StorageLayout
-    /** Returns how the services of another kind work on this system. */
+    /** Adapts another service type to run on this NAS system. */
     adapt(kind: ServiceKind): ServiceKind
   }
-  /** Set if the backup holds the operating system of a host. A recovery restores it to a folder, and applies nothing. */
+  /** Set if the backup holds a host's operating system. `autopilot recover` only extracts such a backup to a folder. */
   readonly system?: {readonly recoveryHint?: string}
   /** Returns lines for the recovery kit: what is needed to rebuild the host before any backup can be read. */
   kitNotes?(service: ServiceSettings, programs: Programs): Async<readonly string[]>
-  /** Fails if the host cannot run services now. Updates call it before they change anything. */
+  /** Fails if the host cannot run services right now. Updates call this check before they change anything. */
   checkHost?(service: ServiceSettings, autopilot: Autopilot): Async<unknown>
   /** Returns the driver that backs up and restores a service of this kind. */
   source(service: ServiceSettings, autopilot: Autopilot): Source
-  /** Asks the host what it cannot do for a service, for `validate --online`. Fails if the host cannot be asked. */
+  /**
+   * Lists the features that a service's host does not support, for `validate --online`. Fails if the host cannot be
+   * queried.
+   */
   limitations?(service: ServiceSettings, autopilot: Autopilot): Async<readonly Limitation[]>
-  /** Set if `source` reads files. Estimates use it to measure the files without making a backup. */
+  /**
+   * Describes the files of a service that is backed up as files. Estimates use it to measure them without making a
+   * backup.
+   */
   readonly layout?: ServiceFiles
-  /** Starts or stops a service, and waits until this is done. Absent if such services do not run by themselves. */
+  /**
+   * Starts or stops a service, and waits until it has done so. Absent for service types that cannot be started or
+   * stopped.
+   */
   power?(change: PowerChange, service: ServiceSettings, autopilot: Autopilot): PromiseLike<Result<unknown, Failure>>
-  /** Returns the updater of a service. Default: programs on its host, without snapshots. */
+  /** Returns the updater for a service. By default, updates run on the service's host, without snapshots. */
   updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): PromiseLike<Result<Updater, Failure>>
 }
 
-/** Returns the members of a kind whose services are backed up as files. */
+/** Returns the `ServiceKind` members for a service type that is backed up as files. */
 export function fromFiles(layout: ServiceFiles): Pick<ServiceKind, 'layout' | 'source'> {
   return {layout, source: (service, autopilot) => fileSource(service, layout, autopilot)}
 }
 
-/** Returns the members of a kind whose services are the guests of a hypervisor. */
+/** Returns the `ServiceKind` members for a service type whose services are guests of a hypervisor. */
 export function fromHypervisor(
   driver: (service: ServiceSettings, autopilot: Autopilot) => Hypervisor,
 ): Pick<ServiceKind, 'power' | 'source' | 'updater'> {

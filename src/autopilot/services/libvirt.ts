@@ -17,7 +17,7 @@ interface DomainService extends ServiceSettings {
 
 const {host, post, pre} = fileSettings
 
-/** A virtual machine of libvirt. */
+/** The service type for a libvirt virtual machine. */
 export const libvirt: ServiceKind = {
   type: 'libvirt',
   description:
@@ -46,7 +46,7 @@ export const libvirt: ServiceKind = {
     const {host: address, strategy} = Object(update) as Fields
     return update === undefined || address !== undefined || strategy === 'plugin'
       ? []
-      : [{path: ['update', 'host'], remedy: 'add the address of the VM for SSH, e.g. root@nas'}]
+      : [{path: ['update', 'host'], remedy: 'add the SSH address of the VM, e.g. root@nas'}]
   },
   checks: ({domain}: DomainService) => [
     {

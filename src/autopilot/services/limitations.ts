@@ -6,13 +6,16 @@ import {kindOf} from './list.js'
 
 export interface LimitationReport {
   readonly limitations: readonly (Limitation & {readonly service: string})[]
-  /** The limitations that affect no scheduled job. Services with the same one share a line. */
+  /** Warnings for limitations that affect no scheduled job. Services with the same limitation share one line. */
   readonly warnings: readonly string[]
-  /** The limitations that would make a scheduled job fail (`not-supported`), and the hosts that could not be asked. */
+  /**
+   * Limitations that would make a scheduled job fail (`not-supported`), and failures of hosts that could not be
+   * queried.
+   */
   readonly problems: readonly {readonly target: string; readonly ok: false; readonly error: Failure}[]
 }
 
-/** Asks the hosts of all services what they cannot do. Changes nothing. */
+/** Queries the host of every service for unsupported features, without changing anything. */
 export async function findLimitations(autopilot: Autopilot): Promise<LimitationReport> {
   const services = autopilot.settings.services.filter((service) => kindOf(service).limitations !== undefined)
   const answers = await fanOut(

@@ -12,7 +12,7 @@ import {plugin} from './plugin.js'
 import {systemd} from './systemd.js'
 import {unraid} from './unraid/server.js'
 
-/** All kinds of services, in the order in which they are offered and searched for. */
+/** All service types, in the order in which `autopilot init` offers and discovers them. */
 export const SERVICES: readonly ServiceKind[] = [
   vm,
   lxc,
@@ -27,7 +27,7 @@ export const SERVICES: readonly ServiceKind[] = [
   pluginGuest,
 ]
 
-/** Returns the kind of a service, adapted to the NAS system on which it runs. */
+/** Returns the definition of a service's type, adapted to the NAS system on which the service runs. */
 export function kindOf({platform, type}: Pick<ServiceSettings, 'platform' | 'type'>): ServiceKind {
   const kind = [...SERVICES, clusterExport].find((candidate) => candidate.type === type)!
   return platform === undefined ? kind : kindOf({type: platform.type}).platform!.adapt(kind)

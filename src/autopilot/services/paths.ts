@@ -21,15 +21,15 @@ const database = z.strictObject({
   port: optional(port, 'Port of the `server`. Default: the standard port of the engine.'),
   user: optional(text, 'User name for the dump. Default: the login that the container already has.'),
   ...secretKeys('password', 'Password of the database user.'),
-  database: optional(text, 'The only database of the `server` to dump. Default: all databases.'),
+  database: optional(text, 'Name of a single database to dump from the `server`. Default: all databases.'),
   image: optional(
     z.string().check(z.regex(/^\w[\w./:@-]*$/)),
-    'Docker image whose programs dump the `server` and test the dump, such as `postgres:17`. Default: the programs of the host.',
+    'Docker image with the client programs that dump the database `server` and test the dump, such as `postgres:17`. Default: the programs installed on the host.',
   ),
 })
 export type RawDatabase = z.infer<typeof database>
 
-/** Settings of services whose files are on a host. */
+/** The config keys of services that back up files on a host. */
 export const fileSettings = {
   host: optional(
     sshAddress,
@@ -50,7 +50,7 @@ export const fileSettings = {
   ),
   databases: optional(
     z.array(database),
-    'Databases that cannot be detected, such as a server on another host, and logins for those that need one.',
+    'Databases that cannot be detected, such as a server on another host, and logins for detected databases that need one.',
   ),
   consistency: optional(
     z.enum(CONSISTENCIES),
@@ -72,12 +72,14 @@ export function missingPaths({backup, backup_paths: paths, databases}: Fields): 
   return backup === false || isListed ? [] : [{path: ['backup_paths'], remedy: 'list the folders to back up'}]
 }
 
-/** The files of services whose `backup_paths` are in the config file. */
+/** The file layout of service types that back up the `backup_paths` from the config file. */
 export const listedFiles: ServiceFiles = {
   paths: async (service, programs) =>
     service.paths.length === 0 && service.databases === undefined
-      ? fail('config-invalid', `${service.name} has no backup_paths`, {hint: 'List the folders to back up'})
+      ? fail('config-invalid', `${service.name} has no backup_paths`, {
+          hint: 'List the folders to back up under backup_paths',
+        })
       : checkPaths(service, service.paths, programs),
-  // A folder that is gone is created again.
+  // A restore does not require the paths to exist, because it recreates deleted folders.
   restorable: async ({host, paths}, programs) => ok(await withLinkTargets(paths, host, programs)),
 }

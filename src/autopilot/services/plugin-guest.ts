@@ -21,13 +21,13 @@ export const pluginGuest: ServiceKind = {
       'Name or address of the host on which the guest of a hypervisor plugin runs, for `status --lost`. Default: this machine.',
     ),
   },
-  withoutFiles: 'pass it to the plugin in options',
+  withoutFiles: 'pass the setting to the plugin under options',
   read: ({guest, name, runs_on: runsOn}) => ({
     guest: String(guest ?? name),
     ...defined({runsOn: runsOn as string | undefined}),
   }),
   missing({update}) {
-    // Without an address, the update would be installed on this machine.
+    // Require `update.host`, because the update would otherwise be installed on this machine instead of the guest.
     const {host, strategy} = Object(update) as Fields
     return update === undefined || host !== undefined || strategy === 'plugin'
       ? []

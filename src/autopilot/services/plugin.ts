@@ -15,7 +15,7 @@ interface PluginService extends ServiceSettings {
 
 const {exclude, post, pre, volatile} = fileSettings
 
-/** Something that only a plugin can read and restore. */
+/** The service type for data that a user's plugin backs up and restores. */
 export const plugin: ServiceKind = {
   type: 'plugin',
   description: 'A service that your own plugin backs up and restores.',
@@ -30,10 +30,10 @@ export const plugin: ServiceKind = {
     pre,
     volatile,
   },
-  withoutFiles: 'put it into options, for the plugin',
+  withoutFiles: 'pass the setting to the plugin under options',
   power: (action, service: PluginService, {programs}) => run(service, {action}, programs),
   ...fromFiles({
-    // There are no paths before a backup, because the plugin writes its files only then.
+    // A plugin service has no paths in advance, because the plugin writes its files only during the backup.
     paths: async ({plugin: own}: PluginService) => own.find().map(() => []),
     async write(service: PluginService, directory, programs) {
       return (await run(service, {action: 'backup', directory}, programs)).andThen(({warnings = []}) =>

@@ -11,7 +11,7 @@ interface UnitService extends ServiceSettings {
   readonly unit: string
 }
 
-/** A unit of systemd, with its files. */
+/** The service type for a systemd unit and its files. */
 export const systemd: ServiceKind = {
   type: 'systemd',
   description: 'A systemd unit and its files. The built-in health check tests that the unit is active.',
@@ -24,7 +24,10 @@ export const systemd: ServiceKind = {
     programs.run({command: 'systemctl', args: [change, '--', unit], host}),
 }
 
-/** On a new host, the unit may not be installed yet. That does not prevent the restore of its files. */
+/**
+ * Stops a unit for a restore, and returns a function that starts it again. A unit that is not installed, as on a new
+ * host, does not block the restore.
+ */
 async function stopUnit(
   {host, unit}: UnitService,
   programs: Programs,

@@ -11,10 +11,10 @@ import {RESTORE_TASKS, testRunOf, type KnownGuest} from '../settings/known-guest
 const MAX_TASKS = 1000
 
 /**
- * Removes the guests of restore tests from a list, whichever installation created them. Tags and names alone prove nothing,
- * because other Proxmox users can set them: a guest that is in doubt stays in the list.
+ * Filters out the temporary guests of restore tests, whichever installation created them. Other Proxmox users can set
+ * the same tags and names, so a guest stays in the list if there is any doubt.
  * @param vmids the range that this installation reserves for test guests
- * @param backedUp guests that already have backups, which are never taken for test guests
+ * @param backedUp guests that already have backups, which are never treated as test guests
  */
 export async function withoutTestGuests(
   pve: Pve,

@@ -12,17 +12,20 @@ import {addressOf, type Programs, type RemoteHost} from '../programs/program.js'
 import {validName} from '../settings/known-guest.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
-/** Prints the paths that have contents. A volume that this user may not read is assumed to have some. */
+/** Shell script that prints which of the given paths contain data. An unreadable volume is assumed to contain data. */
 const WITH_DATA = `for path; do
   if [ ! -r "$path" ]; then [ "$(id -u)" != 0 ] || continue
   elif [ -d "$path" ]; then [ -n "$(ls -A -- "$path" | head -n 1)" ] || continue
   else [ -f "$path" ] || continue; fi
   printf '%s\\0' "$path"
 done`
-/** The anonymous volumes that deleted containers leave on every host, and the cache of `docker buildx`. */
+/**
+ * Matches Docker volumes that need no backup: anonymous volumes left by deleted containers, and the `docker buildx`
+ * cache.
+ */
 const THROWAWAY_VOLUME = /^(?:[\da-f]{64}$|buildx_buildkit_)/
 
-/** A project, container or volume, with the settings of a service that would cover it. */
+/** A Compose project, container or volume that may lack a backup, with the service settings that would back it up. */
 interface Candidate {
   readonly title: string
   readonly name: string
@@ -31,7 +34,7 @@ interface Candidate {
 }
 
 /**
- * Returns the Docker data that no service covers, for each host that has a Docker service. Never fails.
+ * Finds Docker data that no service backs up, on each host that has a Docker service. Never fails.
  * @param searched only the hosts of these services are contacted
  */
 export async function uncoveredData(
@@ -103,7 +106,10 @@ function uncoveredOn(
   })
 }
 
-/** Returns the IDs of the containers and the paths that services cover. `backup: false` counts, because it is a decision. */
+/**
+ * Returns the container IDs and paths that services account for. Services with `backup: false` count too, because the
+ * user chose that.
+ */
 function coveredBy(
   services: readonly ServiceSettings[],
   programs: Programs,
@@ -116,7 +122,8 @@ function coveredBy(
       if (read.isErr() && read.error.kind === 'not-found') continue
       const application = yield* read
       containers.push(...application.containers)
-      // A file manager may mount everything. Leaving that mount out says nothing about the data of other applications.
+      // An excluded mount does not count as covered: a file manager may mount everything, including the data of other
+      // applications.
       const sources = application.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
       paths.push(...sources.filter((source) => service.excludedMounts?.includes(source) !== true))
       paths.push(...(yield* await readVolumes(application, programs)).map(({path}) => path))
@@ -136,7 +143,7 @@ function withConfigLine(candidate: Candidate, host: RemoteHost | undefined, take
   for (let count = 2; taken.has(name); count++) name = `${plain}-${count}`
   taken.add(name)
   const fields = Object.entries({name, ...candidate.settings, ...defined({host: host && addressOf(host)})})
-  // JSON is valid YAML. Words that need no quotes are printed without them.
+  // Write the values as JSON, which is valid YAML, and drop the quotes around plain words.
   const values = fields.map(
     ([key, value]) => `${key}: ${JSON.stringify(value).replace(/^"([a-z/][\w/.@-]*)"$/i, '$1')}`,
   )

@@ -8,7 +8,10 @@ import {isListedAs, isNameUnknown} from '../settings/known-guest.js'
 import {isInCluster} from '../settings/target.js'
 import {withoutTestGuests} from './test-guests.js'
 
-/** Guests that the autopilot file doesn't name, e.g. because they are newer than the file. Templates don't count. */
+/**
+ * Returns the guests that the config file does not list, except templates and test guests. Fails with the connection or
+ * API failure if the cluster cannot be read.
+ */
 export async function unlistedGuests(autopilot: Autopilot): Promise<Result<readonly Guest[], Failure>> {
   const {restoreTests, services, skipped} = autopilot.settings
   const listed = [...services, ...skipped].filter((service) => isInCluster(service))

@@ -16,7 +16,7 @@ export class Updaters {
     const {name, update} = service
     if (update === undefined) {
       return fail('refused', `the autopilot does not know how to update ${name}`, {
-        hint: `Add its strategy to ${this.autopilot.settings.file}, e.g. update: {strategy: apt}`,
+        hint: `Add an update strategy for the service to ${this.autopilot.settings.file}, e.g. update: {strategy: apt}`,
       })
     }
 

@@ -2,15 +2,21 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 
-/** `other` is any engine without a driver. Like MongoDB, it can be captured only by interrupting it. */
+/**
+ * The database engines. `other` is any engine without a driver; like MongoDB, it must be paused or stopped for a
+ * backup.
+ */
 export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite', 'mongodb', 'other'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]
 
-/** How a service is interrupted while the files of a database without a dump are copied. */
+/** The ways to interrupt a service while the files of a database that cannot be dumped are copied. */
 export const CONSISTENCIES = ['pause', 'stop'] as const
 export type Consistency = (typeof CONSISTENCIES)[number]
 
-/** An entry of `databases:`. It adds a database that cannot be detected, or the login for one that can. */
+/**
+ * An entry of `databases:` in the config file. It declares a database that cannot be detected, or the login for a
+ * detected one.
+ */
 export interface DeclaredDatabase {
   readonly engine: EngineName
   /** The data directory or file on the host of the service. Absent for a server that is reached through the network. */
@@ -20,16 +26,16 @@ export interface DeclaredDatabase {
   readonly port?: number
   readonly user?: string
   readonly password?: () => ResultAsync<Secret, Failure>
-  /** The only database of the server to dump. Default: all that the user may read. */
+  /** Name of a single database to dump. Default: all databases on the server that the user may read. */
   readonly database?: string
   /** Docker image with the engine's programs, for a server whose programs are not installed on the host. */
   readonly image?: string
 }
 
-/** What a receipt records about a database. */
+/** The facts about a database that are stored in a backup's receipt. */
 export interface DatabaseSummary {
   readonly engine: string
-  /** A `CaptureMethod`. */
+  /** How the database was backed up: one of the `CaptureMethod` values. */
   readonly method: string
   readonly tables?: number
   /** The number of tables that have rows. */
@@ -37,18 +43,21 @@ export interface DatabaseSummary {
   readonly rows?: number
 }
 
-/** `copy` is a consistent copy of an SQLite database. With `files`, a database is read like other files, and must not change meanwhile. */
+/**
+ * How a database is backed up. `copy` makes a consistent copy of an SQLite database. `files` reads the database as
+ * ordinary files, which must not change during the backup.
+ */
 export type CaptureMethod = 'copy' | 'dump' | 'files' | Consistency
 
-/** How a database would be captured now. */
+/** How the next backup would capture a database. */
 export interface DatabasePlan {
-  /** `PostgreSQL in /srv/immich/postgres` */
+  /** Display name, such as `PostgreSQL in /srv/immich/postgres`. */
   readonly name: string
   readonly engine: EngineName
   readonly method: CaptureMethod
-  /** The container whose programs make the dump. */
+  /** The Docker container in which the dump program runs. */
   readonly container?: string
-  /** Why the database is in use and cannot be captured consistently, and how to change that. */
+  /** Why the running database cannot be backed up consistently. `remedy` says how to fix that. */
   readonly problem?: string
   readonly remedy?: string
   /** Set if the setting `consistency` would solve the problem. */

@@ -1,14 +1,14 @@
 import {defined} from '../../domain/defined.js'
 import {formatDuration} from '../../domain/time/duration.js'
 
-/** A plan to practise the loss of something, e.g. of a node. Its steps are restores and manual tasks. */
+/** A disaster recovery drill, such as for the loss of a node. Its steps are restores and manual tasks. */
 export interface Drill {
   readonly name: string
   readonly targetMs?: number
   readonly steps: readonly DrillStep[]
 }
 
-/** A text is a manual task. */
+/** A drill step: either the description of a manual task, or a list of services to restore. */
 export type DrillStep = string | {readonly restore: readonly string[]}
 
 interface Restorable {
@@ -32,8 +32,9 @@ export function inDependencyOrder(names: readonly string[], services: readonly R
 }
 
 /**
- * Returns the problems of drills, with their places in the list. Only services with backups can be restored.
- * @param areAll false if there may be more services, so that unknown names are no problem
+ * Validates drills, and returns each problem with its path in the `drills` list. Only services with backups can be
+ * restored.
+ * @param areAll false if more services may exist, in which case unknown names are accepted
  */
 export function drillProblems(
   {
@@ -49,22 +50,22 @@ export function drillProblems(
   return drills.flatMap(({name, steps}, index) => [
     ...(drills.findIndex((one) => one.name === name) === index
       ? []
-      : [{path: [index, 'name'], message: 'is that of another drill', remedy: 'rename one of them'}]),
+      : [{path: [index, 'name'], message: 'is already used by another drill', remedy: 'rename one of them'}]),
     ...steps.flatMap((step, at) =>
       (typeof step === 'string' ? [] : step.restore)
         .filter((service) => !stored.has(service) && (areAll || services.some((one) => one.name === service)))
         .map((service) => ({
           path: [index, 'steps', at],
           message: `${service} is not a service with backups`,
-          remedy: 'correct its name, or back it up',
+          remedy: 'correct the service name, or enable backups for the service',
         })),
     ),
   ])
 }
 
 /**
- * Returns the names under which the steps are recorded. Restores have the name of the service; manual tasks have a number and
- * contain blanks, so that the names cannot collide.
+ * Returns the names under which a drill's steps are recorded. A restore step uses the service name. A manual step is
+ * numbered and contains a space, so the names cannot collide.
  */
 export function stepNames({steps}: Drill): string[] {
   let manual = 0
@@ -75,14 +76,14 @@ export function isManual(step: string): boolean {
   return step.includes(' ')
 }
 
-/** The result of a step. */
+/** The result of one drill step. */
 export interface DrillRow {
   readonly step: string
   readonly outcome: 'failed' | 'ok' | 'open'
   readonly seconds?: number
   /** Seconds that each phase took. */
   readonly phases?: Readonly<Record<string, number>>
-  /** The note of a person, or the problem. */
+  /** The note that the user entered for the step, or the error if the step failed. */
   readonly finding?: string
 }
 
@@ -113,7 +114,7 @@ export function drillText(report: DrillReport, time: string): string {
     targetSeconds === undefined
       ? ''
       : isTooSlow(report)
-        ? `, **more than ${formatDuration(targetSeconds)}**`
+        ? `, **more than the target of ${formatDuration(targetSeconds)}**`
         : ` of ${formatDuration(targetSeconds)}`
   const found = steps.filter(({finding}) => finding !== undefined)
   return [
@@ -134,7 +135,7 @@ export function drillText(report: DrillReport, time: string): string {
   ].join('\n')
 }
 
-/** Escapes text from users and guests, so that it cannot change the structure of the document. */
+/** Escapes text from users and guests, so that it cannot change the structure of the Markdown report. */
 function escaped(text: string): string {
   return text.replaceAll(/\s+/g, ' ').replaceAll(/[<>\\`|*[\]]/g, String.raw`\$&`)
 }

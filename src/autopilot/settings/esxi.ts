@@ -5,11 +5,13 @@ import type {Failure} from '../../domain/failure.js'
 /** An entry of `esxi_hosts`. */
 export interface EsxiHost {
   readonly name: string
-  /** `HOST` or `HOST:PORT` */
+  /** Address of the ESXi host, as `HOST` or `HOST:PORT`. */
   readonly address: string
   readonly user: string
   readonly password: () => ResultAsync<Secret, Failure>
-  /** SHA-256 of the certificate. Without it, a public authority must have signed the certificate. */
+  /**
+   * SHA-256 fingerprint of the host's TLS certificate. If absent, a trusted authority must have signed the certificate.
+   */
   readonly fingerprint?: string
 }
 
@@ -21,7 +23,7 @@ export interface EsxiVmSettings {
   readonly host: EsxiHost
   /** Name of the VM on the host. */
   readonly vm: string
-  /** BIOS UUID in lower case. If it is set, the name only decides between VMs that share the UUID. */
+  /** BIOS UUID of the VM in lower case. If set, the VM name is only used to choose between VMs with the same UUID. */
   readonly uuid?: string
   readonly backupMode: EsxiBackupMode
   /** Datastore for restored VMs and test VMs. Default: each disk returns to its own datastore. */

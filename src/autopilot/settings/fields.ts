@@ -3,7 +3,7 @@ import {optional, titled} from '../../domain/described.js'
 import {splitCommand} from '../../domain/text/split-command.js'
 import {parseDuration} from '../../domain/time/duration.js'
 
-/** Types of keys in the autopilot file. Both the schema of the file and the kinds of channels use them. */
+/** Value types for config keys, shared by the config file schema and the notification channels. */
 
 export const text = z.string().check(z.minLength(1))
 export const words = z.union([text, z.array(text).check(z.minLength(1))])
@@ -17,7 +17,7 @@ export const webAddress = titled(
   'URL',
   z.string().check(z.refine((value) => /^https?:\/\/./.test(value) && URL.canParse(value))),
 )
-/** Destination for OpenSSH. It must not begin with a dash, or ssh would read it as an option. */
+/** An SSH destination. A leading dash is rejected, because ssh would read it as an option. */
 export const sshAddress = titled('SSH address', z.string().check(z.regex(/^(?:ssh:\/\/)?[^\s/-][^\s/]*$/)))
 export const sshHost = optional(
   sshAddress,
@@ -29,7 +29,7 @@ export const ownPlugin = optional(
   pluginName,
   'File name of a plugin in the `plugins.d` folder. Default: the `plugin` of the service.',
 )
-/** Keys that can be set together with `plugin`. */
+/** Config keys that can be set together with `plugin`. */
 export const pluginKeys = {
   options: optional(z.record(z.string(), z.unknown()), 'Settings that the autopilot passes to the plugin unchanged.'),
   timeout: optional(
@@ -39,7 +39,7 @@ export const pluginKeys = {
   ),
 }
 
-/** Converts a command to a list of words. It can be given as a line or as a list. */
+/** Converts a command from the config file, given as one string or as a list, to an argument list. */
 export function wordsOf(command: string | readonly string[]): readonly string[] {
   return typeof command === 'string' ? (splitCommand(command) ?? []) : command
 }
@@ -47,7 +47,9 @@ export function wordsOf(command: string | readonly string[]): readonly string[] 
 /** Alternative sources of a secret. The key for each is e.g. `password_command`, `password_file` or `password_env`. */
 export const SECRET_SOURCES = ['command', 'file', 'env'] as const
 
-/** Returns the keys with which a secret can be set: one for its value, and one for each other source. */
+/**
+ * Returns the config keys for a secret: one for the literal value, and one each for a command, a file and a variable.
+ */
 export function secretKeys<K extends string>(name: K, description: string) {
   return {
     [name]: optional(text, description),

@@ -1,18 +1,23 @@
 import {contains, parseCidr, parseIp} from '../../domain/text/ip-address.js'
 
-/** A health check with the settings of its kind, which are described in `checks`. Whether a guest is running is read from the cluster instead. */
+/**
+ * A health check with its type-specific settings, which `checks/` defines. The built-in check that a guest is running
+ * is separate, because it reads the cluster's guest list.
+ */
 export interface HealthCheck extends Readonly<Record<string, unknown>> {
   readonly type: string
   readonly timeoutMs: number
 }
 
-/** What a problem begins with if the check itself does not work, e.g. because its program is missing. */
+/** Prefix of the problem text when a health check could not run at all, for example because its program is missing. */
 export const CANNOT_CHECK = 'cannot check: '
 
-/** Host names that exist only in the local network. */
+/** Matches host names that exist only in a local network. */
 const LOCAL_NAME = /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test)$/i
 
-/** Networks that are reached without an internet connection. 100.64.0.0/10 is used by Tailscale, and by providers behind NAT. */
+/**
+ * Networks that are reachable without an internet connection. 100.64.0.0/10 is used by Tailscale and carrier-grade NAT.
+ */
 const PRIVATE = [
   '10.0.0.0/8',
   '172.16.0.0/12',
@@ -31,7 +36,7 @@ export function isPublic(host: string): boolean {
   return ip === undefined ? !LOCAL_NAME.test(host) : !PRIVATE.some((network) => contains(network, ip))
 }
 
-/** True if a service has any check. Otherwise its state is unknown. */
+/** True if a service has at least one health check. Without one, its health is unknown. */
 export function isChecked({checks, guest}: {readonly checks: readonly unknown[]; readonly guest?: object}): boolean {
   return checks.length > 0 || guest !== undefined
 }
@@ -42,8 +47,8 @@ interface Dependent {
 }
 
 /**
- * Returns the problems of dependencies between services.
- * @param areAll false if there may be more services, so that unknown names are no problem
+ * Finds unknown services and cycles in `depends_on`.
+ * @param areAll false if more services may exist, in which case unknown names are accepted
  */
 export function dependencyProblems(services: readonly Dependent[], areAll = true): string[] {
   const known = new Map(services.map((one) => [one.name, one.dependsOn]))

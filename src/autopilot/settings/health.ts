@@ -7,15 +7,15 @@ import {monitored, SPACE, type Monitored} from './monitored.js'
 import type {NotificationEvent} from './notification.js'
 
 /**
- * `failing`: fewer failures than needed to count as down. `unreachable`: a dependency has failed. `maintenance`: failed during
- * planned maintenance. `unknown`: the check itself does not work.
+ * The health of a monitored item. `failing`: checks fail, but not yet often enough to count as down. `unreachable`: a
+ * dependency has failed. `maintenance`: checks fail during a maintenance window. `unknown`: the check could not run.
  */
 export type HealthState = 'down' | 'failing' | 'maintenance' | 'unknown' | 'unreachable' | 'up'
 
 /** The state of a service, a node, a storage or a connection after its last check. */
 export interface Health extends Monitored {
   readonly state: HealthState
-  /** ms since 1970 */
+  /** When the current state began, in ms since 1970. */
   readonly since: number
   readonly checkedAt: number
   /** Number of consecutive results that contradict the state: failures of a service that is not down yet, or successes of one that is. */
@@ -26,14 +26,14 @@ export interface Health extends Monitored {
   readonly responseMs?: number
 }
 
-/** The result of a check. */
+/** The result of one health check. */
 export interface Observation extends Monitored {
   /** Event that is reported when the service goes down. */
   readonly event: NotificationEvent
   readonly dependsOn: readonly Monitored[]
-  /** When the check began, or when the list was fetched that the result is from. */
+  /** When the check began, or when the cluster list that it used was fetched, in ms since 1970. */
   readonly at: number
-  /** Absent if the check succeeded. */
+  /** Why the check failed. Absent if it succeeded. */
   readonly problem?: string
   readonly responseMs?: number
 }
@@ -41,7 +41,7 @@ export interface Observation extends Monitored {
 export interface HealthRules {
   readonly failureThreshold: number
   readonly successThreshold: number
-  /** True if failures of this service are expected now. */
+  /** True if a service is in a maintenance window, so that its failures are expected. */
   readonly inMaintenance: (one: Monitored) => boolean
 }
 
@@ -52,12 +52,18 @@ export interface HealthChange {
   readonly since: number
 }
 
-/** True if a fact from this time is older than what is known. A known time in the future is from a clock that was ahead. */
+/**
+ * True if a check result from time `at` is older than the recorded one. A recorded time in the future is ignored,
+ * because it came from a clock that was ahead.
+ */
 export function isOlder(at: number, known: Pick<Health, 'checkedAt'> | undefined, now: number): boolean {
   return known !== undefined && at < known.checkedAt && known.checkedAt <= now + CLOCK_TOLERANCE_MS
 }
 
-/** Calculates the new states from the results of checks. Results that are older than the known ones are left out. Failures that are caused by a dependency are not reported separately. */
+/**
+ * Computes the new health states from check results. Results older than the recorded state are ignored. A failure
+ * caused by a dependency is not reported separately.
+ */
 export function judge(
   all: readonly Observation[],
   before: ReadonlyMap<string, Health>,
@@ -72,7 +78,10 @@ export function judge(
     const {state = 'up'} = before.get(name) ?? {}
     return state !== 'up' && state !== 'unknown'
   }
-  /** Returns the failed dependency that caused a problem; the same thing if all its dependencies work. */
+  /**
+   * Follows failed dependencies to the root cause of a failure. Returns the item itself if all its dependencies are
+   * healthy.
+   */
   const rootOf = (failed: Monitored): Monitored => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
@@ -107,7 +116,7 @@ export function judge(
 }
 
 const MAX_NAMED = 10
-/** Checks that begin within this time are about the same outage. */
+/** Failed checks that begin within this interval count as the same outage. */
 const TOGETHER_MS = 60_000
 
 function changeOf(
@@ -125,7 +134,9 @@ function changeOf(
   }
 
   if (one.state === 'up' && last?.state === 'unknown')
-    return [{event: 'service_recovered', name: one.name, since: one.since, text: 'it can be checked again, and works'}]
+    return [
+      {event: 'service_recovered', name: one.name, since: one.since, text: 'the health check runs again and passes'},
+    ]
   if (one.state === 'unknown')
     return [{event: 'check_failed', name: one.name, since: one.since, text: one.problem ?? ''}]
   if (one.state !== 'down') return []
@@ -150,8 +161,8 @@ function next(
   }
 
   if (problem === undefined) return {state: 'up', count: 0}
-  // Failures during maintenance, or caused by a dependency, are not counted. After the dependency has recovered, the service
-  // therefore has time to start.
+  // Do not count failures during maintenance or while a dependency is down, so that the service has time to start after
+  // its dependency recovers.
   if (rules.inMaintenance(one) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(one)) return {state: 'unknown', count: 0}
@@ -168,7 +179,7 @@ export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<stri
   return state === 'failing' || (state === 'down' && count > 0)
 }
 
-/** A period in which failures are expected. */
+/** A recurring period in which failed health checks send no alerts. */
 export interface MaintenanceWindow {
   /** Start of the period, as a cron line or a calendar event of Proxmox VE. */
   readonly schedule: string

@@ -5,36 +5,42 @@ import type {Failure} from '../../domain/failure.js'
 import {guestsCalled, topicOf, type Guest} from '../../domain/guest.js'
 import {parseSelector} from '../../domain/guest/choose.js'
 
-/** What selectors need to know of a guest. */
+/** The guest properties that selectors such as `tag=test` can match. */
 export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'>
 
-/** A guest that is a service because the autopilot file has `guests: all`. */
+/** A guest that the autopilot manages as a service because the config file has `guests: all`. */
 export interface KnownGuest extends SelectedGuest {
   /** Name of the service. It stays the same when the guest is renamed, because its backups are stored under this name. */
   readonly service: string
   /** The service in the config file that covered this guest at the last refresh. It is used instead of `service`. */
   readonly listedAs?: string
-  /** What only this guest has, whatever its name is; empty if there is nothing like that, absent if it was not read yet. */
+  /**
+   * An ID that identifies the guest across renames. Empty if the guest has none, and absent if it has not been read
+   * yet.
+   */
   readonly identity?: string
-  /** True once the guest was seen running. Others are probably stopped on purpose, so they are not monitored. */
+  /**
+   * True once the guest has been seen running. A guest that never ran is probably stopped on purpose, so it is not
+   * monitored.
+   */
   readonly hasRun: boolean
   /** True if the guest was deleted. Its backups are kept. */
   readonly isGone: boolean
 }
 
-/** A service in the autopilot file. */
+/** A service that is listed in the config file. */
 export interface ListedService {
   readonly name: string
   readonly type: string
   readonly vmid?: number
 }
 
-/** Tag of all guests that were restored for a test. A second tag names their run. */
+/** The tag on every temporary guest that a restore test creates. A second tag holds the run ID. */
 export const TEST_TAG = 'homelab-test'
 const RUN_TAG = 'run-'
 const TEST_PREFIX = 'test-'
 
-/** The types of the tasks that restore guests. */
+/** The Proxmox task types for restoring a VM and a container. */
 export const RESTORE_TASKS = {qemu: 'qmrestore', lxc: 'vzrestore'} as const
 
 /** Returns a valid name for a test guest. Names of services may contain characters that names of guests cannot. */
@@ -46,7 +52,10 @@ export function testGuestTags(run: string): string[] {
   return [TEST_TAG, RUN_TAG + run]
 }
 
-/** Returns the run that the tags of a test guest name. Other Proxmox users can set the same tags. */
+/**
+ * Returns the run ID from the tags of a test guest. The result is not proof, because other Proxmox users can set the
+ * same tags.
+ */
 export function testRunOf(tags: readonly string[]): string | undefined {
   return tags.includes(TEST_TAG) ? tags.find((tag) => tag.startsWith(RUN_TAG))?.slice(RUN_TAG.length) : undefined
 }
@@ -59,7 +68,7 @@ export function isListedAs({name, type, vmid}: ListedService, guest: Pick<Guest,
   return vmid === undefined ? guestsCalled([guest], name).length > 0 : vmid === guest.vmid
 }
 
-/** True if the cluster reports only the VMID of a guest, because its node is offline. A VM can also simply have no name. */
+/** True if a guest's name is missing because its node is offline, as opposed to a VM that has no name. */
 export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): boolean {
   return name === undefined && status === 'unknown'
 }
@@ -95,7 +104,7 @@ export function listedGuests<G extends Candidate>(
 }
 
 /**
- * Parses the guests to leave out.
+ * Parses the `except` list into a function that matches excluded guests. Fails with `usage` if a selector is invalid.
  * @param texts names, VMIDs, or selectors such as `tag=test`
  */
 export function parseExcept(texts: readonly string[]): Result<(guest: SelectedGuest) => boolean, Failure> {
@@ -106,19 +115,19 @@ export function parseExcept(texts: readonly string[]): Result<(guest: SelectedGu
   )
 }
 
-/** Returns a valid name for a service. */
+/** Converts a name to a valid service name by replacing invalid characters. Returns `otherwise` if nothing remains. */
 export function validName(name: string, otherwise: string): string {
   return name.replaceAll(/[^\w.-]+/g, '-').replace(/^[^A-Za-z0-9]+/, '') || otherwise
 }
 
-/** A guest that the cluster has now. */
+/** A guest that currently exists in the cluster. */
 export type SeenGuest = Omit<KnownGuest, 'hasRun' | 'isGone' | 'listedAs' | 'service'>
 
 /**
- * Updates the known guests from those of the cluster. In the result, every guest of the cluster except for templates has exactly
- * one entry that is not gone, and all service names differ. A renamed guest keeps its service, and a guest with the VMID of a
- * deleted one gets its own.
- * @param isDeleted true if a VMID is free; guests that are only invisible are kept
+ * Merges the cluster's current guests into the known guests. Afterwards, each guest except templates has exactly one
+ * entry that is not marked as deleted, and all service names are unique. A renamed guest keeps its service. A new guest
+ * that reuses the VMID of a deleted one gets a new service.
+ * @param isDeleted true if a VMID is free; guests that the login merely cannot see are kept
  */
 export function nextGuests(
   before: readonly KnownGuest[],
@@ -152,8 +161,8 @@ export function nextGuests(
 }
 
 /**
- * Returns the entries that describe a guest, the best first. State databases of earlier versions can have several, because they
- * marked a guest as gone while it had the name of a listed service.
+ * Returns the known entries for a guest, best match first. State databases from earlier versions can have several,
+ * because they marked a guest as deleted while it had the name of a listed service.
  */
 function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: readonly ListedService[]): KnownGuest[] {
   const entries = before.filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
@@ -162,19 +171,20 @@ function entriesOf(guest: SeenGuest, before: readonly KnownGuest[], listed: read
   const identity = guest.identity ?? current.find(({name}) => name === guest.name)?.identity ?? ''
   const hasIdentity = (entry: KnownGuest): boolean => identity !== '' && entry.identity === identity
   const hasName = (entry: KnownGuest): boolean =>
-    // A missing name says nothing about two guests with different identities.
+    // Two unnamed guests with different identities are not the same guest.
     entry.name === guest.name && (guest.name !== undefined || identity === '' || !entry.identity)
   const rank = ({isGone, service}: KnownGuest): number =>
     (service === guest.name ? 4 : 0) + (listed.some(({name}) => name === service) ? 0 : 2) + (isGone ? 0 : 1)
   const identical = entries.filter((entry) => hasIdentity(entry))
   if (identical.length > 0) return identical.sort((a, b) => rank(b) - rank(a))
-  // Without an identity, other entries with this name may be deleted guests, whose backups must stay accessible.
+  // Without an identity, take only the first match: other entries with this name may be deleted guests, whose backups
+  // must stay accessible.
   return [...current, ...entries].filter((entry) => hasName(entry)).slice(0, 1)
 }
 
 /**
  * Gives each guest a unique service name. A guest keeps its name unless the config file uses it for another guest.
- * @param wasGone service names of the guests that were gone before this refresh
+ * @param wasGone service names of the guests that were already deleted before this refresh
  */
 function withServiceNames(
   guests: readonly Candidate[],
@@ -185,7 +195,8 @@ function withServiceNames(
   const mayKeep = (guest: Candidate, service: string): boolean => {
     const other = listed.find(({name}) => name === service)
     if (other === undefined || guest.isGone || owners.get(service) === guest) return true
-    // A service of another kind with the name of a current guest is a mistake in the config file, which loading it reports.
+    // If a non-guest service has the name of an existing guest, keep the clash: loading the config file reports it as
+    // an error.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
   const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])
@@ -197,7 +208,7 @@ function withServiceNames(
     taken.add(service)
     return {...rest, ...defined({listedAs}), service}
   })
-  // The next guest of a listed service also takes over the backups of the deleted one.
+  // When a listed service gets a new guest, drop the deleted guest's entry, so that the new guest inherits its backups.
   const inUse = new Set(named.flatMap(({isGone, service}) => (isGone ? [] : service)))
   return named.filter(({isGone, service}) => !isGone || !inUse.has(service))
 }

@@ -1,9 +1,9 @@
 import type {AutopilotSettings, ServiceSettings} from './settings.js'
 
-/** Something that the host of a service cannot do, for example because of its license. */
+/** A feature that the host of a service does not support, for example because of its license. */
 export interface Limitation {
   readonly feature: 'backup' | 'power' | 'restore' | 'restore-test' | 'rollback'
-  /** What does not work and why: `the free license of ESXi does not allow snapshots`. */
+  /** Explains the limitation, such as `the free license of ESXi does not allow snapshots`. */
   readonly text: string
   readonly remedy?: string
 }
@@ -20,7 +20,7 @@ export function blocksJob(
   return feature === 'rollback' && service.update?.snapshot === true
 }
 
-/** Returns a limitation together with its remedy. */
+/** Formats a limitation and its suggested fix as one message. */
 export function limitationText({remedy, text}: Limitation): string {
   return remedy === undefined ? text : `${text}. ${remedy}`
 }

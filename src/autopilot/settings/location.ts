@@ -2,18 +2,18 @@ import path from 'node:path'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../domain/text/ip-address.js'
 import type {BackupSettings, ServiceSettings} from './settings.js'
 
-/** Where something is. */
+/** The physical location of a service or destination, used to work out which backups survive a disaster. */
 export interface Location {
-  /** Everything that it would be lost with: computers, storages and places. */
+  /** The machines, storages and sites whose loss would also destroy this location. */
   readonly with: readonly string[]
-  /** True if it would survive the loss of everything at home. */
+  /** True if the location is off-site, and so survives the loss of everything at home. */
   readonly isElsewhere: boolean
 }
 
-/** The computer on which the autopilot runs, and everything at home: both can be lost, too. */
+/** Location name for the machine that runs the autopilot. `HOME` names the entire home site. */
 export const HERE = 'this-computer'
 export const HOME = 'home'
-/** Stands for the loss of everything that root on this machine can reach. */
+/** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */
 export const COMPROMISED = 'compromised'
 
 export function isLost({isElsewhere, with: names}: Location, lost: string): boolean {
@@ -33,7 +33,7 @@ const HOME_NETWORKS = [
 ].map((text) => parseCidr(text)!)
 const HOME_NAME = /^[^.]+$|\.(?:fritz\.box|home|home\.arpa|internal|lan|local|localdomain)$/i
 
-/** Returns the location of a computer. One with a public name or address is elsewhere. */
+/** Returns the location of a host. A host with a public name or address counts as off-site. */
 export function hostLocation(host: string): Location {
   const ip = parseIp(host)
   const isHere = host === 'localhost' || (ip !== undefined && isLoopback(ip))
@@ -52,7 +52,10 @@ export function serviceHost({host, runsOn}: ServiceSettings): string | undefined
   return runsOn ?? host?.destination.replace(/^.*@/, '')
 }
 
-/** Returns the host of a repository of restic that is not on this computer; undefined for services that are known by their name only. */
+/**
+ * Returns the host of a remote restic repository. Returns undefined for local paths, and for backends such as `b2:`
+ * whose address has no host.
+ */
 export function repositoryHost(repository: string): string | undefined {
   const [, scheme = '', rest = ''] = /^(s3|sftp|rest):(.*)$/.exec(repository) ?? []
   if (scheme === '') return undefined
@@ -61,14 +64,15 @@ export function repositoryHost(repository: string): string | undefined {
 }
 
 /**
- * Returns the network share that a folder is on, e.g. `nas.lan:/backups`; undefined if it is on a disk of this computer.
- * @param mounts the text of /proc/self/mounts
+ * Returns the network share that holds a folder, such as `nas.lan:/backups`, or undefined if the folder is on a local
+ * disk.
+ * @param mounts the contents of /proc/self/mounts
  */
 export function mountedShare(folder: string, mounts: string): string | undefined {
   return shareMount(folder, mounts)?.source
 }
 
-/** Like `mountedShare`, and also returns where the share is mounted. */
+/** Returns the network share that holds a folder, together with its mount point. */
 export function shareMount(
   folder: string,
   mounts: string,
@@ -87,7 +91,10 @@ export function shareServer(share: string): string | undefined {
   return /^(?:\/\/)?(?:[^@/]*@)?(\[[^\]]+\]|[^:/]+)/.exec(share)?.[1]?.replace(/^\[|\]$/g, '')
 }
 
-/** Returns the address of the restic repository, which may contain a login. Undefined if the settings describe none. */
+/**
+ * Returns the address of the restic repository, which may contain credentials. Returns undefined if restic is not
+ * configured.
+ */
 export function repositoryAddress({backend, repository, root}: BackupSettings): string | undefined {
   if (backend !== 'restic') return undefined
   return repository ?? (root === undefined ? undefined : path.join(root, 'restic'))

@@ -6,9 +6,9 @@ export interface MountedPath {
   readonly destination: string
 }
 
-/** How a NAS system arranges its files. */
+/** Describes how a NAS system such as Unraid arranges its files. */
 export interface StorageLayout {
-  /** Returns one name for all paths that may lead to the same files, although no symbolic link connects them. */
+  /** Maps paths that are aliases of the same files, although no symbolic link connects them, to one canonical path. */
   canonicalPath(path: string): string
   /** True for a folder that holds the data of all applications. File managers mount it, but keep no data of their own in it. */
   isOverview(path: string): boolean
@@ -16,14 +16,14 @@ export interface StorageLayout {
   sharedMounts(application: string, mounts: readonly MountedPath[]): string[]
 }
 
-/** The NAS system on which a service runs. Another service with the same `host` describes it. */
+/** The NAS system on which a service runs. It is declared by another service with the same `host`. */
 export interface Platform extends StorageLayout {
-  /** The type and the name of that service. */
+  /** Type of the service that declares the NAS system. `server` is that service's name. */
   readonly type: string
   readonly server: string
 }
 
-/** Returns the name by which a path on the host of a service is compared with other paths on that host. */
+/** Returns the canonical form of a path on a service's host, for comparing it with other paths on that host. */
 export function canonicalPath({platform}: {readonly platform?: Platform}, path: string): string {
   return platform?.canonicalPath(path) ?? path
 }

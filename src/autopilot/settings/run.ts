@@ -1,8 +1,8 @@
 import type {Failure, FailureKind} from '../../domain/failure.js'
 
 /**
- * `unknown` means that it has to be checked whether the step was done, e.g. after an interruption. `missed` means that something
- * was unreachable or busy, so that the step is retried later.
+ * The result of a step. `unknown`: the step may or may not have completed, for example after an interruption. `missed`:
+ * a host or storage was unreachable or busy, so the step is retried later.
  */
 export type Outcome = 'failed' | 'missed' | 'ok' | 'unknown'
 
@@ -17,12 +17,15 @@ const AWAY_REASONS: ReadonlySet<unknown> = new Set([
   'storage-not-online',
 ])
 
-/** True if something failed only because a cluster, a host or a storage was unreachable or disconnected. */
+/** True if a failure only means that a cluster, host or storage was unreachable or disconnected. */
 export function isAway({details, kind}: Failure): boolean {
   return AWAY.has(kind) || AWAY_REASONS.has(details?.['reason'])
 }
 
-/** Marks a failure as caused by another service. The step is retried later, and the alert about that service is the only one. */
+/**
+ * Marks a failure as caused by a dependency that is down. The step is retried later, and only the dependency sends an
+ * alert.
+ */
 export function causedBy(dependency: string, failed: Failure): Failure {
   return {...failed, details: {...failed.details, reason: 'dependency-down', dependency}}
 }
@@ -31,7 +34,7 @@ export function outcomeOf(kind: FailureKind): Outcome {
   return UNDECIDED.has(kind) ? 'unknown' : 'failed'
 }
 
-/** Returns an id such as `20260131-033000-k3v9`. Ids can be sorted by time, and are short enough to type. */
+/** Returns a new run ID such as `20260131-033000-k3v9`. Run IDs sort by time and are short enough to type. */
 export function newRunId(now: number, random: () => number): string {
   const [date = '', time = ''] = new Date(now).toISOString().split('T')
   const suffix = Math.floor(random() * 36 ** 4)

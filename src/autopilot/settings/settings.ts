@@ -23,26 +23,26 @@ export type ReadSecret = () => ResultAsync<Secret, Failure>
 export const COMPRESSIONS = ['zstd', 'gzip', 'lz4', 'none'] as const
 export type Compression = (typeof COMPRESSIONS)[number]
 
-/** A service in the autopilot file. */
+/** The settings of one service, with defaults filled in. */
 export interface ServiceSettings {
   readonly name: string
   readonly type: string
   readonly backup: boolean
-  /** Only for guests. Default: the guest is found by its name. */
+  /** VMID of the service's guest. If absent, the guest is found by the service name. */
   readonly vmid?: number
-  /** Present name of a guest that was renamed. Only with `guests: all`. */
+  /** Current name of a guest that was renamed. Only set with `guests: all`. */
   readonly guestName?: string
   /** True for a guest that was deleted. Its backups are kept. Only with `guests: all`. */
   readonly isGone?: true
-  /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is away for a week. */
+  /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is offline for a week. */
   readonly maxAgeMs?: number
   /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
   readonly storage?: string
-  /** Replaces the primary destination. Only for the export of the cluster. */
+  /** Overrides the primary destination. Only set for the internal service that stores the cluster export. */
   readonly primary?: BackupSettings
-  /** Host of the files. Default: this computer. Not for guests. */
+  /** The host on which the service's files are stored. Default: this machine. Not used for guests. */
   readonly host?: RemoteHost
-  /** Set if another service describes the NAS system of `host`. */
+  /** The NAS system of `host`, if another service declares one. */
   readonly platform?: Platform
   /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
   readonly paths: readonly string[]
@@ -51,9 +51,12 @@ export interface ServiceSettings {
   readonly exclude: readonly string[]
   /** Sources of bind mounts that are not backed up. Other mounts inside them still are. Only for `docker`. */
   readonly excludedMounts?: readonly string[]
-  /** Paths and name patterns of directories whose contents routinely come and go. They are backed up, but raise no notices. */
+  /**
+   * Paths and name patterns of directories whose contents change routinely. They are backed up, but deletions there
+   * raise no data loss alert.
+   */
   readonly volatile?: readonly string[]
-  /** File name pattern of the SQLite databases among the files. */
+  /** File name pattern that identifies SQLite databases among the service's files. */
   readonly sqlite?: string
   readonly databases?: readonly DeclaredDatabase[]
   readonly consistency?: Consistency
@@ -75,14 +78,16 @@ export interface ServiceSettings {
   readonly runsOn?: string
   /** Name of the systemd unit. Only for `systemd`. */
   readonly unit?: string
-  /** Shell commands that run on the host before and after its files are read. Not for guests. */
+  /**
+   * The hooks: shell commands that run on the host before and after the backup reads its files. Not used for guests.
+   */
   readonly pre?: string
   readonly post?: string
-  /** Time limit for each of them, in ms. */
+  /** Time limit for each of the `pre` and `post` hooks, in ms. */
   readonly commandMs?: number
-  /** Absent if the autopilot does not update the service. */
+  /** Update settings. Absent if the autopilot does not update the service. */
   readonly update?: UpdateSettings
-  /** Absent if the restore of the service is not tested. */
+  /** Restore test settings. Absent if the service is excluded from restore tests. */
   readonly restoreTest?: {
     readonly priority: Priority
     /** Checks that run inside the restored guest. Default: the health checks of the service. */
@@ -93,10 +98,10 @@ export interface ServiceSettings {
 /** The health checks of a service. */
 export interface ServiceChecks {
   readonly name: string
-  /** Guest that must be running. Default: found by the name of the service. */
+  /** The guest that must be running for the service to be healthy. Without a VMID, it is found by the service name. */
   readonly guest?: {readonly type: string; readonly vmid?: number}
   readonly checks: readonly HealthCheck[]
-  /** Check of the URL that is used from the internet. Its result is separate. */
+  /** Health check for the service's public URL. Its result is tracked separately from the other checks. */
   readonly external?: HealthCheck
   /** Names of the services that this one needs. */
   readonly dependsOn: readonly string[]
@@ -105,7 +110,7 @@ export interface ServiceChecks {
 }
 
 export interface RestoreTestSettings {
-  /** Absent if restores are tested only on request. */
+  /** Schedule for restore tests. Absent if they run only on request. */
   readonly schedule?: string
   readonly perRound: number
   readonly vmids: VmidSpan
@@ -120,13 +125,13 @@ export interface RestoreTestSettings {
 }
 
 export interface MonitoringSettings {
-  /** Also watch the nodes and storages of the cluster, and what `doctor` finds. */
+  /** True to also monitor the cluster's nodes and storages, and the problems that `homelab doctor` finds. */
   readonly cluster: boolean
   readonly services: readonly ServiceChecks[]
   readonly intervalMs: number
   readonly failureThreshold: number
   readonly successThreshold: number
-  /** Checks of the internet connection. One success is enough. */
+  /** Checks for the internet connection, which counts as up if any of them succeeds. */
   readonly uplink: readonly HealthCheck[]
   readonly maintenance: readonly MaintenanceWindow[]
 }
@@ -135,7 +140,7 @@ export interface MonitoringSettings {
 export type ReadBack = {readonly share: number} | {readonly bytes: number}
 
 export interface BackupSettings {
-  /** Cron line or calendar event of Proxmox VE. */
+  /** Backup schedule, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
   /** Name of the Proxmox storage for backups of guests. */
   readonly storage?: string
@@ -147,19 +152,19 @@ export interface BackupSettings {
   /** Local folder for backups of files. */
   readonly root?: string
   readonly backend: 'files' | 'restic'
-  /** restic repository. Default: a folder in `root`, with its password next to it. */
+  /** Address of the restic repository. Default: a folder in `root`, with a generated password stored next to it. */
   readonly repository?: string
   readonly repositoryPassword?: ReadSecret
   readonly retention: Retention
   /** Age of the newest backup at which it becomes a problem, in ms. Default: two intervals of the schedule. */
   readonly maxAgeMs?: number
-  /** Default: all data every 28 days. */
+  /** How much old data to read back each month to detect damage. Default: all data every 28 days. */
   readonly readBack?: ReadBack
   readonly compression: Compression
   readonly compressionLevel?: number
-  /** Used for archives on a machine that lacks the program for `compression`. Absent if the user chose the algorithm. */
+  /** Algorithm to use if the program for `compression` is not installed. Absent if the user chose the algorithm. */
   readonly fallbackCompression?: Compression
-  /** Reads variables for restic, e.g. the login of a storage in the cloud. */
+  /** Reads the environment variables for restic, such as cloud storage credentials. */
   readonly variables?: () => Result<Readonly<Record<string, string>>, Failure>
 }
 
@@ -168,24 +173,30 @@ export interface DestinationSettings {
   readonly name: string
   /** Set for the destination that receives new backups. */
   readonly isPrimary?: true
-  /** Services that are copied there; absent for all that are backed up. */
+  /** Names of the services whose backups are copied to this destination. Absent for all services. */
   readonly services?: readonly string[]
-  /** When copies are made; absent to make them after each backup. */
+  /** Schedule for copies to this destination. If absent, copies are made after each backup. */
   readonly schedule?: string
   readonly bytesPerSecond?: number
-  /** False if the place only accepts new data, so that nothing is deleted there. */
+  /** False if retention rules must never delete backups at this destination. */
   readonly prune: boolean
-  /** Set if the destination is meant to refuse deletion. Only a probe shows whether it does. `prune` is false then. */
+  /**
+   * Set if the destination is configured to refuse deletion, which implies `prune: false`. A probe checks that it
+   * really does.
+   */
   readonly isImmutable?: true
-  /** Set for the target of a sync job. Its backup server fetches the copies, so they are only looked at. */
+  /**
+   * Set for the target of a sync job. The Proxmox Backup Server pulls the copies itself, so the autopilot only scans
+   * them.
+   */
   readonly isSynced?: true
-  /** What the place would be lost with, e.g. `office`. Default: concluded from its address. */
+  /** Physical location of the destination, such as `office`. Default: derived from its address. */
   readonly location?: string
-  /** How backups are stored there, and how many are kept. */
+  /** The storage format and retention rules of this destination. */
   readonly backup: BackupSettings
 }
 
-/** Sends notifications. The folder `channels` contains the available kinds. */
+/** A notification channel. The channel types are in `channels/`. */
 export interface Channel {
   readonly name: string
   readonly type: string
@@ -197,14 +208,14 @@ export interface Channel {
   send(message: Message, programs: Programs): Promise<Result<void, Failure>>
 }
 
-/** Connection to the cluster that is set in the autopilot file, instead of a context. */
+/** A cluster address and login that the config file sets directly, instead of naming a context. */
 export interface HypervisorLogin {
   readonly endpoints: readonly string[]
   readonly username?: string
   readonly password?: ReadSecret
 }
 
-/** The keys of the section `deploy`. Each one allows a deployed autopilot an operation on guests. */
+/** The keys of the `deploy` section. Each one permits a deployed autopilot to perform an operation on guests. */
 export type DeployOption =
   | 'inspect_originals'
   | 'restore_as_new'
@@ -212,7 +223,7 @@ export type DeployOption =
   | 'restore_in_place'
   | 'start_stop'
 
-/** What a deployed autopilot may do unless the config file says otherwise. */
+/** The default permissions of a deployed autopilot. */
 export const DEPLOY_DEFAULTS = {
   restore_as_new: true,
   restore_in_place: false,
@@ -222,10 +233,13 @@ export const DEPLOY_DEFAULTS = {
   storage_passwords: false,
 } as const
 
-/** The settings of a valid autopilot file, including all defaults. */
+/** The settings from a validated config file, with all defaults filled in. */
 export interface AutopilotSettings {
   readonly file: string
-  /** If set, the project's files must be read and run from here, and not next to `file`. */
+  /**
+   * The approved copy of the project. If set, files and plugins must come from this copy, not from the folder of
+   * `file`.
+   */
   readonly approved?: ApprovedProject
   readonly context?: string
   readonly login?: HypervisorLogin
@@ -233,9 +247,9 @@ export interface AutopilotSettings {
   readonly timeZone: string
   readonly stateDir?: string
   readonly logFile?: string
-  /** Names of further variables that programs get. */
+  /** Names of additional environment variables to pass to hooks, checks and plugins. */
   readonly environment: readonly string[]
-  /** Time limit for programs that have no shorter one, in ms. */
+  /** Default time limit for external programs, in ms. */
   readonly programMs: number
   readonly backup: BackupSettings
   /** The destinations that receive copies. */
@@ -246,11 +260,14 @@ export interface AutopilotSettings {
   /** Minimum time between two notifications about the same event of a service, in ms. */
   readonly cooldownMs: number
   readonly channels: readonly Channel[]
-  /** Address that is called after each round of checks. */
+  /** URL of an external monitor, requested after each round of health checks. */
   readonly heartbeat?: string
-  /** Address of the dashboard for links in messages, without a slash at its end. */
+  /** URL of the dashboard for links in alerts, without a trailing slash. */
   readonly dashboardUrl?: string
-  /** Set if all guests of the cluster are services, with those that the file lists itself, and those that it leaves out. */
+  /**
+   * Set with `guests: all`. Holds the services that the config file lists, and a test for the guests that `except`
+   * excludes.
+   */
   readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
   /** The names, VMIDs and selectors of `except`, as they are written in the config file. */
   readonly except?: readonly (number | string)[]
@@ -269,11 +286,11 @@ export interface AutopilotSettings {
     readonly ssh_from?: readonly string[] | undefined
     readonly storage_passwords?: boolean | undefined
   }
-  /** Warnings about settings that have no effect. */
+  /** Warnings about the config file, such as settings that have no effect. */
   readonly warnings: readonly string[]
 }
 
-/** True if the config file allows a deployed autopilot an operation on the guest of a service. */
+/** True if the config file permits a deployed autopilot to perform an operation on the guest of a service. */
 export function deployAllows(
   {deploy}: Pick<AutopilotSettings, 'deploy'>,
   option: DeployOption,
@@ -283,7 +300,7 @@ export function deployAllows(
   return typeof allowed === 'boolean' ? allowed : allowed.includes(name)
 }
 
-/** Returns how to find a guest: by its VMID if it is set, otherwise by the name of the service. */
+/** Returns the selector for a service's guest: its VMID if set, otherwise the service name. */
 export function guestSelector({
   isGone,
   name,
@@ -295,7 +312,8 @@ export function guestSelector({
   readonly vmid?: number
   readonly isGone?: true
 }): readonly [type: 'lxc' | 'qemu', selector: string] {
-  // The VMID and the name of a deleted guest may belong to others now. No guest can have a name with blanks.
+  // Another guest may have reused a deleted guest's VMID or name. Guest names cannot contain spaces, so this selector
+  // matches nothing.
   const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
   return [type === 'vm' ? 'qemu' : 'lxc', selector]
 }

@@ -1,6 +1,6 @@
 import {shellWord} from '../../domain/text/shell-words.js'
 
-/** A command that follows a colon, up to the end of its sentence or line. */
+/** Matches a suggested `homelab autopilot` command in a message, from the colon to the end of the sentence or line. */
 const SUGGESTED =
   /(?<=: )homelab autopilot (?:ack|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
 

@@ -9,7 +9,7 @@ const SHARED_DESTINATION = 'shared-destination'
 
 /** A service together with one of its destinations. */
 export interface Target {
-  /** `photos` for the primary destination, otherwise `photos@cloud`. Locks, steps and alerts use this name. */
+  /** Name of the target in locks, steps and alerts: `photos` for the primary destination, `photos@cloud` for a copy. */
   readonly name: string
   readonly service: ServiceSettings
   readonly destination: DestinationSettings
@@ -26,7 +26,7 @@ export function destinationsOf(settings: Destinations): DestinationSettings[] {
   return [primaryDestination(settings), ...settings.copies]
 }
 
-/** Returns the target that receives new backups of a service. */
+/** Returns the target (service and destination) that receives a service's new backups. */
 export function primaryTarget(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): Target {
   return {name: service.name, service, destination: primaryDestination({backup: service.primary ?? settings.backup})}
 }
@@ -58,20 +58,27 @@ export function targetsOf(settings: Destinations, service: ServiceSettings): Tar
   return [primaryTarget(settings, service), ...copyTargets(settings, [service])]
 }
 
-/** Returns the targets of the same service that come before this one. If two share a destination, the later one is refused. */
+/**
+ * Returns the service's targets that are listed before this one. If two targets use the same storage, the later one is
+ * refused.
+ */
 export function targetsBefore(settings: Destinations, target: Target): Target[] {
   const targets = targetsOf(settings, target.service)
   const index = targets.findIndex(({name}) => name === target.name)
   return targets.slice(0, Math.max(0, index))
 }
 
-/** Returns the failure for a target whose destination is the same as that of an earlier target. */
+/** Returns the failure for a copy destination that points to the same storage as an earlier destination. */
 export function sharedDestination({destination: {name}, service}: Target, earlier: Target): Failure {
   const what = earlier.destination.isPrimary ? 'backups' : `copies in ${earlier.destination.name}`
-  return failure('config-invalid', `${name} is where the ${what} of ${service.name} are, so it has no copies`, {
-    hint: `Choose another destination for ${name} in backup.copies`,
-    details: {reason: SHARED_DESTINATION},
-  })
+  return failure(
+    'config-invalid',
+    `cannot copy ${service.name} to ${name}: that destination already holds its ${what}`,
+    {
+      hint: `Choose another destination for ${name} in backup.copies`,
+      details: {reason: SHARED_DESTINATION},
+    },
+  )
 }
 
 export function isSharedDestination({details}: Failure): boolean {
@@ -80,7 +87,7 @@ export function isSharedDestination({details}: Failure): boolean {
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
   if (service.name === CLUSTER_EXPORT) return storesFiles(backup)
-  // A guest with its own storage is not on the backup server that is synced.
+  // A guest that overrides `storage` is not backed up to the Proxmox Backup Server that the sync job pulls from.
   if (isSynced && service.storage !== undefined) return false
   // A Proxmox storage accepts only the guests of its cluster.
   return (services?.includes(service.name) ?? true) && (storesFiles(backup) || isInCluster(service))
@@ -90,19 +97,25 @@ export function storesFiles({repository, root}: BackupSettings): boolean {
   return root !== undefined || repository !== undefined
 }
 
-/** True if the destination is useless without a password. A generated password does not count: it is stored next to its repository. */
+/**
+ * True if backups at the destination cannot be read without the user's password. A generated password does not count,
+ * because it is stored next to the repository.
+ */
 export function isEncrypted(backup: BackupSettings): boolean {
   return backup.backend === 'restic' && storesFiles(backup) && backup.repositoryPassword !== undefined
 }
 
-/** Returns the targets that hold a recovery bundle. The exports in the state folder would be lost with this machine. */
+/**
+ * Returns the targets that hold a recovery bundle. The state folder does not count, because it would be lost with this
+ * machine.
+ */
 export function bundleTargets(settings: AutopilotSettings): Target[] {
   const {clusterExport: service} = settings
   if (service === undefined) return []
   return service.primary === undefined ? targetsOf(settings, service) : copyTargets(settings, [service])
 }
 
-/** Returns the services together with the export of the cluster. */
+/** Returns all services plus the internal service that stores the cluster export. */
 export function withExport({clusterExport, services}: AutopilotSettings): readonly ServiceSettings[] {
   return clusterExport === undefined ? services : [...services, clusterExport]
 }

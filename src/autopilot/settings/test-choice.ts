@@ -10,13 +10,13 @@ export interface TestCandidate {
 
 /** How often services of each priority are tested, relative to each other. */
 const WEIGHTS: Readonly<Record<Priority, number>> = {high: 2, normal: 1, low: 1}
-/** Number of earlier tests that count when the next services are chosen. */
+/** Number of past restore tests per service that are considered when choosing the next services to test. */
 const REMEMBERED = 8
 
 /**
- * Chooses the services to test in a round. Services that were never tested come first, then each has its turn according to its
- * priority. With n services and k tests per round, all are tested within n/k rounds, and each is tested again within twice that
- * number (rounded up).
+ * Chooses the services for a round of restore tests. Untested services come first; the others rotate according to their
+ * priority. With n services and k tests per round, all are tested within n/k rounds, and each is tested again within
+ * twice that number (rounded up).
  */
 export function chooseForTest(candidates: readonly TestCandidate[], count: number, round: number): string[] {
   const perRound = Math.min(Math.max(1, count), candidates.length)

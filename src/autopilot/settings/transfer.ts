@@ -4,9 +4,9 @@ import {formatDuration} from '../../domain/time/duration.js'
 export interface TransferLabel {
   /** The service, or `service@destination` for a copy. */
   readonly name: string
-  /** e.g. `backing up` */
+  /** What the transfer is doing, such as `backing up`. */
   readonly action: string
-  /** The likely size, for drivers that do not know their total. */
+  /** Estimated size of the transfer, for drivers that do not know the total. */
   readonly expectedBytes?: number | undefined
 }
 

@@ -6,7 +6,10 @@ import type {Plugin} from '../programs/plugin.js'
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
 
-/** How long ago an update must have been first seen, in ms. A service overrides the values of `updates`. */
+/**
+ * Minimum time since an update was first seen before it is installed, in ms. A service's values override those in
+ * `updates`.
+ */
 interface MinAges {
   readonly minAgeMs?: number
   readonly securityMinAgeMs?: number
@@ -51,7 +54,7 @@ export interface PluginUpdate extends UpdateBase {
   readonly plugin: Plugin
 }
 
-/** An update that a program installs where the service runs. */
+/** An update that is installed by running a program in the guest or on the service's host. */
 export type ProgramUpdate = HelperScriptUpdate | PackageUpdate | PluginUpdate | ScriptUpdate
 export type UpdateSettings = ImageUpdate | ProgramUpdate
 
@@ -59,12 +62,12 @@ export function isImageUpdate(update: UpdateSettings | undefined): update is Ima
   return update?.strategy === 'compose' || update?.strategy === 'unraid'
 }
 
-/** When updates are looked for or installed automatically. */
+/** When the daemon checks for updates or installs them. */
 export interface UpdateSchedule extends MinAges {
   readonly mode: 'apply' | 'report'
-  /** Cron line or calendar event of Proxmox VE. */
+  /** Update schedule, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
-  /** If a scheduled time was missed, the updates are still installed within this time. */
+  /** How long after its scheduled time a missed update may still start, in ms. */
   readonly windowMs: number
   /** How long the snapshots or images from before a successful update are kept. */
   readonly keepMs: number
@@ -75,14 +78,14 @@ export function minAgeOf(update: UpdateSettings | undefined, defaults: MinAges):
   return update?.minAgeMs ?? defaults.minAgeMs ?? 0
 }
 
-/** True for a script that cannot tell in advance what it would install. */
+/** True for an update script without a `check` command, whose available updates cannot be listed in advance. */
 export function isBlind(update: UpdateSettings | undefined): boolean {
   return (update?.strategy === 'script' || update?.strategy === 'helper-script') && update.check === undefined
 }
 
 /**
- * Why an update is not installed like the others. `half-installed`: a package that has to be repaired. `out of reach`: a source of
- * packages that could not be read, so that updates may be missing. `waiting`: newer than `min_age`.
+ * Why an update is not installed normally. `half-installed`: the package needs repair. `out of reach`: a package source
+ * was unreachable, so updates may be missing. `waiting`: the version is newer than `min_age`.
  */
 export type UpdateState =
   | 'half-installed'
@@ -98,7 +101,7 @@ export interface AvailableUpdate {
   readonly name: string
   readonly installed?: string
   readonly available?: string
-  /** Absent for updates that are simply installed. */
+  /** Why the update is held back or needs attention. Absent for ordinary updates. */
   readonly state?: UpdateState
   readonly reason?: string
   /** Set if the package manager classifies the update as a security update. */
@@ -113,34 +116,40 @@ export interface AvailableUpdate {
 export interface Sighting {
   readonly name: string
   readonly version: string
-  /** ms since 1970 */
+  /** When the version was first seen, in ms since 1970. */
   readonly firstSeen: number
 }
 
 export interface AgeRule extends Required<MinAges> {
-  /** ms since 1970 */
+  /** The current time, in ms since 1970. */
   readonly now: number
-  /** What the previous check has recorded. */
+  /** The first-seen times of versions, as recorded by the previous update check. */
   readonly sightings: readonly Sighting[]
 }
 
 export interface AgedUpdates {
   readonly updates: readonly AvailableUpdate[]
-  /** Replaces the recorded sightings. */
+  /** The new first-seen times of versions, which replace the recorded ones. */
   readonly sightings: readonly Sighting[]
 }
 
-/** A snapshot or images from before an update, which can be restored. Its name contains the run that made it. */
+/**
+ * A snapshot or a set of Docker images from before an update, to which the service can be rolled back. Its name
+ * contains the run ID.
+ */
 export interface RollbackPoint {
   readonly id: string
   readonly run: string
-  /** ms since 1970 */
+  /** When the rollback point was created, in ms since 1970. */
   readonly time: number
 }
 
 export interface Applied {
   readonly warnings: readonly string[]
-  /** What was installed, if that is known. Others may have installed some of the updates that were found before. */
+  /**
+   * The updates that were actually installed, if known. Another process may have installed some of the available ones
+   * first.
+   */
   readonly updates?: readonly AvailableUpdate[]
   /** True if the system has to be restarted to complete the update. */
   readonly needsRestart?: boolean
@@ -148,11 +157,11 @@ export interface Applied {
   readonly isUnchanged?: boolean
 }
 
-/** Installs updates. */
+/** Lists and installs the updates of one service. */
 export interface Installer {
-  /** Looks for updates in the package sources or registries. Nothing is installed. */
+  /** Lists the updates that the package sources or registries offer, without installing anything. */
   available(): Promise<Result<readonly AvailableUpdate[], Failure>>
-  /** Decides which of the updates that `available` has just found must wait. */
+  /** Marks the available updates that are newer than `min_age` as waiting. */
   applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>>
   /**
    * Installs the updates.
@@ -160,18 +169,23 @@ export interface Installer {
    * @param only the versions that may be installed; by default, the newest ones
    */
   apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
-  /** How long a failing `probe` is repeated. Default: as long as health checks. */
+  /** How long to retry a failing `probe`, in ms. Default: as long as health checks are retried. */
   readonly patienceMs?: number | undefined
-  /** Checks whether the service can work at all, e.g. that its guest has restarted. Its health checks follow. */
+  /**
+   * Checks that the service is ready for its health checks after an update, for example that its guest has restarted.
+   */
   probe(): Promise<Result<void, Failure>>
 }
 
-/** Undoes updates. */
+/** Creates rollback points for updates, and rolls back to them. */
 export interface Undoer {
-  /** Saves the present state; returns undefined if that is impossible. If the run has already saved a state, that is returned. */
+  /**
+   * Creates a rollback point, or returns the one that this run already created. Returns undefined if the service cannot
+   * have one.
+   */
   keep(run: string): Promise<Result<RollbackPoint | undefined, Failure>>
   rollBack(to: RollbackPoint): Promise<Result<void, Failure>>
-  /** Lists the saved states, newest first. */
+  /** Lists the rollback points, newest first. */
   waysBack(): Promise<Result<readonly RollbackPoint[], Failure>>
   forget(to: RollbackPoint): Promise<Result<void, Failure>>
 }

@@ -7,9 +7,9 @@ import {formatSize} from '../../domain/text/size.js'
 import {mountedShare, shareMount} from '../settings/location.js'
 
 /**
- * Returns the mount point from `fstab` on which a folder should be, if that is not mounted.
- * @param fstab the text of /etc/fstab
- * @param mounts the text of /proc/mounts, which has the same format
+ * Returns the `fstab` mount point that should hold a folder if it is not mounted, and undefined otherwise.
+ * @param fstab the contents of /etc/fstab
+ * @param mounts the contents of /proc/mounts, which has the same format
  */
 export function unmounted(folder: string, fstab: string, mounts: string): string | undefined {
   const mounted = new Set(mountsIn(mounts).map(({point}) => point))
@@ -19,8 +19,8 @@ export function unmounted(folder: string, fstab: string, mounts: string): string
 }
 
 /**
- * Returns the mount points from `fstab` where nothing is mounted, except for disks that are mounted by hand.
- * @param mounts the text of /proc/mounts
+ * Returns the `fstab` mount points that are not mounted, except those marked `noauto`.
+ * @param mounts the contents of /proc/mounts
  */
 export function missingDisks(fstab: string, mounts: string): string[] {
   const mounted = new Set(mountsIn(mounts).map(({point}) => point))
@@ -29,10 +29,13 @@ export function missingDisks(fstab: string, mounts: string): string[] {
   )
 }
 
-/** Disks whose source may be any name. Others have a device or an address. */
+/**
+ * Filesystem types whose mount source can be any name. Other real filesystems have a device path or network address as
+ * their source.
+ */
 const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
-/** Returns where disks and network shares are mounted, without virtual filesystems such as /proc. */
+/** Returns the mount points of disks and network shares, excluding virtual filesystems such as /proc. */
 export function mountedDisks(mounts: string): string[] {
   return mountsIn(mounts).flatMap(({point, source, type}) =>
     /[/:]/.test(source) || DISK_TYPES.test(type) ? point : [],
@@ -58,8 +61,8 @@ function mountsIn(table: string): Mount[] {
 const TIMEOUT_MS = 5000
 
 /**
- * True if a folder responds. The check runs in another process, because Linux waits forever for a dead server, and that would
- * block this process.
+ * True if a folder's filesystem responds in time. The check runs in a child process, because access to a dead network
+ * share blocks forever.
  */
 export async function doesAnswer(folder: string, timeoutMs = TIMEOUT_MS): Promise<boolean> {
   const probe = spawn('stat', ['-f', '--', folder], {stdio: 'ignore'})
@@ -87,14 +90,14 @@ export function freeBytes(root: string): number | undefined {
   }
 }
 
-/** The next backups may be this much larger than the last ones. */
+/** Safety factor for the free space check: the next backups may be this many times as large as the last ones. */
 const GROWTH = 1.1
-/** Share of free space that a repository needs, whose next backup has an unknown size. */
+/** Minimum fraction of free disk space for a restic repository, since the size of its next backup is unknown. */
 const MIN_FREE_SHARE = 0.05
 
 /**
- * Returns why the next backups will not fit into a folder; undefined if they will.
- * @param newest the newest archives, without their suffixes; undefined for a repository
+ * Returns a warning if the next backups will not fit into a folder, and undefined if they will.
+ * @param newest the newest archives, without their suffixes; undefined for a restic repository
  */
 export function lackOfRoom(root: string, newest: readonly string[] | undefined): string | undefined {
   try {
@@ -107,7 +110,7 @@ export function lackOfRoom(root: string, newest: readonly string[] | undefined):
       ? undefined
       : `almost full: ${formatSize(free)} are free, and the last backups took ${formatSize(needed)}`
   } catch {
-    // A missing folder is reported by the next backup.
+    // Ignore a missing folder here, because the next backup reports it.
     return undefined
   }
 }
@@ -121,10 +124,12 @@ function sizeOf(archive: string): number {
     .reduce((sum, name) => sum + (fs.lstatSync(path.join(folder, name), {throwIfNoEntry: false})?.size ?? 0), 0)
 }
 
-/** Types of file systems that others may have access to, by the numbers of statfs: NFS, SMB (3 versions), 9P and FUSE. */
+/**
+ * The statfs type numbers of filesystems that other machines may be able to access: NFS, SMB (3 versions), 9P and FUSE.
+ */
 const SHARED: ReadonlySet<number> = new Set([0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x01021997, 0x65735546])
 
-/** True if no other user and no other computer can write to a folder. */
+/** True if no other user and no other machine can write to a folder. */
 export function isPrivate(folder: string): boolean {
   const {mode, uid} = fs.statSync(folder)
   const isOurs = uid === 0 || uid === os.userInfo().uid
@@ -154,7 +159,7 @@ function mountTable(): string {
 export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
   if (first === undefined || second === undefined) return false
   if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
-  // The second folder may be on a dead server, where every access would hang.
+  // Compare the network shares first: the second folder may be on a dead server, where any access would hang.
   return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
 }
 

@@ -3,7 +3,10 @@ const RECEIPT = `json_patch('{}', json_object(
   'components', json(iif(json_valid(parts), parts, null)),
   'wasRejected', json(iif(state = 'unverified' and trace is not '', 'true', null))))`
 
-/** An empty trace marked a backup that someone had written to. It has no observations, so it is read again. */
+/**
+ * SQL that converts an old backup state to observations. An empty `trace` marked a modified backup, which gets no
+ * observations so that it is verified again.
+ */
 const OBSERVATIONS = `case
   when state = 'damaged' then json_array(json_object(
     'kind', 'damaged', 'at', checked_at, 'message', coalesce(problem, id || ' has lost data')))
@@ -11,12 +14,18 @@ const OBSERVATIONS = `case
   else json_array(json_patch('{}', json_object(
     'kind', 'read', 'at', checked_at, 'sizeBytes', size_bytes, 'checksum', checksum, 'fingerprint', trace))) end`
 
-/** A volume ID starts with its storage. The address of other copies was not recorded; their first scan fills it in. */
+/**
+ * SQL that derives a backup's address. A Proxmox volume ID starts with its storage name. Other copies had no recorded
+ * address, so their first scan fills it in.
+ */
 const ADDRESS = `case
   when id glob '*:backup/*' then 'storage ' || substr(id, 1, instr(id, ':') - 1)
   else coalesce((select place from places where places.service = backups.service order by rowid desc limit 1), '') end`
 
-/** Replaces the recorded states of backups by the catalog. Copies were recorded under the name `service@destination`. */
+/**
+ * Migrates the old `backups` table to the catalog tables. The old table recorded copies under the name
+ * `service@destination`.
+ */
 export const CATALOG_MIGRATION = `
   create table replicas (
     file text not null, service text not null, destination text not null, address text not null, medium text not null,

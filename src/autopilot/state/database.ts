@@ -48,7 +48,7 @@ const MIGRATIONS = [
      response_ms integer not null, primary key (hour, health)) strict, without rowid;`,
   `create table updates (service text primary key, found text not null, checked_at integer not null) strict;
    create table schedules (name text primary key, last integer not null) strict;`,
-  // Indexes for the pages of single services.
+  // Indexes for the dashboard's service pages.
   `create index runs_by_kind on runs (kind, id);
    create index steps_by_service on steps (service, run);
    create index backups_by_time on backups (service, time);
@@ -60,7 +60,8 @@ const MIGRATIONS = [
   `alter table backups add column parts text;
    update backups set state = case state when 'proven' then 'verified' when 'doubtful' then 'unverified' else state end;
    create table looks (service text primary key, at integer not null, problem text) strict;`,
-  // Before, things were identified by their names, e.g. `storage local on pve1`, which is now the storage `pve1/local`.
+  // Identify monitored items by kind and key instead of by name: `storage local on pve1` becomes the storage
+  // `pve1/local`.
   `create table monitored (
      id integer primary key, kind text not null, key text not null, state text not null, since integer not null,
      checked_at integer not null, count integer not null, problem text, cause text, cause_key text, response_ms integer,
@@ -71,10 +72,11 @@ const MIGRATIONS = [
    alter table monitored rename to health;`,
   `alter table backups add column trace text;
    alter table backups add column problem text;`,
-  // restic names backups by their checksum.
+  // A restic snapshot's ID is its checksum, so fill the new column from it.
   `alter table backups add column checksum text;
    update backups set checksum = id where length(id) = 64 and id not glob '*[^0-9a-f]*';`,
-  // Before, only single events were known. What was reported last is the problem that people know of.
+  // Track alerts as ongoing problems instead of single events. The last notification about each subject becomes its
+  // current state.
   `alter table outbox add column phase text;
    alter table outbox add column cause text;
    alter table outbox add column subject text;
@@ -96,7 +98,8 @@ const MIGRATIONS = [
    create table templates (file text primary key, vmids text not null) strict;`,
   CATALOG_MIGRATION,
   `alter table outbox add column title text;`,
-  // An index that starts with the service makes each round of checks write one page per service.
+  // Index check results by period: an index that starts with the service makes each round of checks write one page per
+  // service.
   `drop index results_by_health;
    drop index hours_by_health;
    create index results_by_period on results (time / 600000, health, time, response_ms);`,
@@ -109,22 +112,25 @@ const FILE = 'autopilot.db'
 /** How long a statement waits for another process's transaction. A process that can continue in memory gives up earlier. */
 const BUSY_MS = {withoutFallback: 10_000, withFallback: 5000, reconnect: 200}
 
-/** An error of SQLite, as opposed to an error of the code inside a transaction. */
+/** An error thrown by SQLite itself, as opposed to one thrown by the code inside a transaction. */
 class SqliteError extends Error {}
 
 interface Connection {
-  /** A failure on `disk` leads to a `copy` in memory, and a failure there to an `empty` database in memory. */
+  /**
+   * Where the database lives. If `disk` fails, it falls back to a `copy` in memory, and if that fails, to an `empty`
+   * in-memory database.
+   */
   readonly mode: 'copy' | 'disk' | 'empty'
   readonly sqlite: Sqlite
-  /** New path of a database that was damaged, and replaced by an empty one. */
+  /** The path to which a damaged database file was moved before an empty one replaced it. */
   readonly damaged?: string | undefined
-  /** Why the file is not used. */
+  /** Why the database file cannot be used. Only set while the database is in memory. */
   readonly outage?: string
-  /** The rows that a copy started with. */
+  /** The rows that the in-memory copy started with, used to find its changes later. */
   readonly baseline?: Contents
 }
 
-/** The state of the autopilot in an SQLite file, which all processes of a user share. */
+/** The SQLite database that holds the autopilot's state. All processes of a user share it. */
 export class Database {
   readonly #statements = new Map<string, Statement>()
   readonly #cache = new QueryCache()
@@ -139,8 +145,8 @@ export class Database {
 
   /**
    * Opens the database in a folder. Fails with `not-supported` if Node has no SQLite.
-   * @param onFallback makes the database continue in memory after any error, now or in a later statement, and is called once per
-   * outage. Without it, opening fails with `not-supported` (newer version) or `unexpected`, and statements throw.
+   * @param onFallback if given, the database continues in memory after any error, and this is called once per outage.
+   * Without it, opening fails with `not-supported` (file from a newer version) or `unexpected`, and statements throw.
    */
   static open(
     folder: string,
@@ -163,7 +169,7 @@ export class Database {
     return ok(new Database(file, module, openCopy(file, module, opened.error.message), onFallback))
   }
 
-  /** New path of the database file, if it was damaged and has been replaced by an empty one. */
+  /** The path to which the database file was moved, if it was damaged and has been replaced by an empty one. */
   get damaged(): string | undefined {
     return this.connection.damaged
   }
@@ -187,8 +193,8 @@ export class Database {
   }
 
   /**
-   * Like `all`, but parses the rows, and reuses the result until any process changes what the query has read. Rows that parse to
-   * undefined are left out. Results stay in memory, so `values` must not vary without limit.
+   * Like `all`, but parses the rows and caches the result until any process changes the tables. Rows that parse to
+   * undefined are omitted. Results stay in memory, so `values` must come from a bounded set.
    * @param tables all tables that the query reads
    */
   cached<T>(
@@ -218,8 +224,8 @@ export class Database {
   }
 
   /**
-   * Makes all changes or none. Other processes cannot write in between. A nested transaction joins the outer one. After a
-   * fallback to memory, `work` runs again from the start.
+   * Runs `work` in an exclusive write transaction. A nested transaction joins the outer one. If the database falls back
+   * to memory, `work` runs again from the start.
    */
   transaction<T>(work: () => T): T {
     if (this.#isInTransaction) return work()
@@ -237,7 +243,7 @@ export class Database {
     })
   }
 
-  /** Returns to the file if it works again, and writes the changes that were made in memory to it, including locks. */
+  /** Switches back to the database file if it works again, and saves the changes made in memory, including locks. */
   reconnect(): void {
     if (!this.isTemporary) return
     const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
@@ -247,7 +253,7 @@ export class Database {
     try {
       inTransaction(disk, () => {
         writeBack(this.connection.sqlite, baseline ?? new Map(), disk)
-        // This write tests the disk even if nothing has changed.
+        // Always write something, to test that the disk is writable even if nothing has changed.
         disk.exec(`pragma user_version = ${MIGRATIONS.length}`)
       })
       disk.exec(`pragma busy_timeout = ${BUSY_MS.withFallback}`)
@@ -349,7 +355,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
 
     if (condition === 'newer') {
       return err(
-        failure('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update this program'}),
+        failure('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update homelab'}),
       )
     }
 
@@ -371,7 +377,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
 
 function openEmpty(module: SqliteModule, outage: string): Connection {
   const sqlite = new module.DatabaseSync(':memory:')
-  // Rows may refer to others that could not be read.
+  // Turn off foreign keys, because salvaged rows may refer to rows that could not be read.
   sqlite.exec('pragma foreign_keys = off; pragma temp_store = memory')
   migrate(sqlite)
   return {mode: 'empty', sqlite, outage}
@@ -380,7 +386,8 @@ function openEmpty(module: SqliteModule, outage: string): Connection {
 function openCopy(file: string, module: SqliteModule, outage: string): Connection {
   const {sqlite} = openEmpty(module, outage)
   salvage(sqlite, file, module, migrate)
-  // The file would not record that these notifications were sent, so they would be sent twice.
+  // Drop pending notifications from the in-memory copy. The database file would not record that they were sent, so they
+  // would be sent twice.
   sqlite.exec('delete from outbox where sent_at is null')
   return {mode: 'copy', sqlite, outage, baseline: contentsOf(sqlite)}
 }
@@ -409,12 +416,12 @@ function setAside(file: string): string {
   return aside
 }
 
-/** Keeps a copy of an older version's database next to it, for a downgrade. */
+/** Saves a copy of the database before migrating it, so that the user can downgrade. */
 function saveBeforeUpgrade(sqlite: Sqlite, file: string): void {
   const version = versionOf(sqlite)
   if (version === 0 || version >= MIGRATIONS.length) return
   const copy = `${file}.v${version}-${Math.floor(Date.now() / HOUR_MS)}`
-  // A unique name is used, because SQLite refuses to write to a file that another process is writing, or that was left over.
+  // Write to a unique temporary name, because `vacuum into` refuses a file that already exists.
   const unfinished = `${copy}-${randomUUID()}`
   try {
     sqlite.exec(`vacuum into '${unfinished.replaceAll("'", "''")}'`)

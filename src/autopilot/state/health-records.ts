@@ -6,9 +6,12 @@ import type {Database, Row} from './database.js'
 const HOUR_MS = 3_600_000
 const RESULTS_MS = 48 * HOUR_MS
 const HOURS_MS = 90 * 24 * HOUR_MS
-/** How long results that change nothing are collected. It must stay far below the time after which a result expires. */
+/**
+ * How long check results that change no state are buffered before being written. Must stay far below the time after
+ * which a result expires.
+ */
 const BATCH_MS = 60_000
-/** Single results are indexed by periods of this length. It must match the index `results_by_period`. */
+/** Length of the periods by which individual check results are indexed. Must match the index `results_by_period`. */
 const PERIOD_MS = 600_000
 const SERVICE_ID = "(select id from health where kind = 'service' and key = ?)"
 
@@ -23,13 +26,16 @@ export interface CheckedHour {
 
 interface CheckResult {
   readonly health: Health
-  /** ms since 1970 */
+  /** When the result was added, in ms since 1970. */
   readonly time: number
 }
 
-/** Stores results of health checks: the last state of everything that is monitored, single results for two days, and hourly totals for three months. */
+/**
+ * Stores health check results: the latest state of each monitored item, individual results for two days, and hourly
+ * totals for three months.
+ */
 export class HealthRecords {
-  /** Results that are not written yet, oldest first. */
+  /** Buffered check results that are not written to the database yet, oldest first. */
   #batch: CheckResult[] = []
   #writtenAt = Number.NEGATIVE_INFINITY
   #prunedHour: number | undefined
@@ -37,18 +43,18 @@ export class HealthRecords {
 
   constructor(private readonly database: Database) {}
 
-  /** Returns the latest result of everything by name, including results that are not written yet. */
+  /** Returns the latest health of every monitored item by name, including buffered results. */
   last(): Map<string, Health> {
     const rows = this.database.cached(['health'], healthIn, 'select * from health')
     const latest = new Map(rows.map((health) => [health.name, health]))
-    // A change that another process has recorded in the meantime takes precedence.
+    // A state change that another process recorded in the meantime takes precedence over a buffered result.
     for (const {health} of this.#batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
     return latest
   }
 
   /**
-   * Adds results. Must be called in a transaction.
-   * @param mayWait keep the results in memory if they only confirm the recorded states. A call a minute later writes them, and
+   * Records check results. Must be called in a transaction.
+   * @param mayWait buffer the results if they only confirm the recorded states. A call a minute later writes them, and
    * the caller must call `flush` at the end.
    */
   add(results: readonly Health[], now: number, {mayWait = false} = {}): void {
@@ -59,7 +65,7 @@ export class HealthRecords {
       return
     }
 
-    // The whole batch is written, because readers compare the times of results with each other.
+    // Write all buffered results first, because readers compare the times of results with each other.
     this.flush()
     for (const result of added) {
       this.#saveState(result.health)
@@ -70,7 +76,7 @@ export class HealthRecords {
     this.#prune(now)
   }
 
-  /** Writes the results that are only in memory. */
+  /** Writes the buffered check results to the database. */
   flush(): void {
     if (this.#batch.length === 0) return
     this.database.transaction(() => {
@@ -82,14 +88,14 @@ export class HealthRecords {
     this.#batch = []
   }
 
-  /** Deletes what is not monitored any more. */
+  /** Deletes the health state of items that are no longer monitored. */
   forget(gone: readonly Monitored[]): void {
     for (const {key, kind} of gone) this.database.run('delete from health where kind = ? and key = ?', kind, key)
   }
 
-  /** Returns the hourly totals of a service. */
+  /** Returns the hourly totals of a service's health checks. */
   hours(service: string, since: number): CheckedHour[] {
-    // Looking up each hour is much faster than reading the hours of all services.
+    // Look up the service's row for each hour, which is much faster than scanning the rows of all services.
     const sql = `with recursive recorded (start) as (
         select min(hour) from hours where hour >= ?
         union all select (select min(hour) from hours where hour > start) from recorded where start is not null)
@@ -118,7 +124,10 @@ export class HealthRecords {
       .map((row) => ({time: Number(row['step']), responseMs: Math.round(Number(row['response_ms']))}))
   }
 
-  /** Returns the share of successful checks since the given time, by name. Times are in ms since 1970. */
+  /**
+   * Returns the fraction of successful checks since a given time for each monitored item, by name. Times are in ms
+   * since 1970.
+   */
   uptime(since: number, now: number): Map<string, number> {
     const sumsOf = (from: number, to: number): Row[] =>
       this.database.all(
@@ -128,7 +137,7 @@ export class HealthRecords {
         from,
         to,
       )
-    // Only the last two hours can still get results, so the sums of the others are read once an hour.
+    // Only the last two hours can still get new results, so the totals of older hours are cached for an hour.
     const first = Math.ceil(since / HOUR_MS) * HOUR_MS
     const recent = Math.max(first, startOfHour(now) - HOUR_MS)
     const range = `${first} ${recent}`
@@ -159,7 +168,10 @@ export class HealthRecords {
     this.database.run(sql, kind, key, state, since, checkedAt, count, ...details)
   }
 
-  /** Failures during maintenance, of the check itself or of a dependency do not reduce the uptime. */
+  /**
+   * Adds a check result to the uptime history. Results are skipped during maintenance, if the check could not run, or
+   * if a dependency is down.
+   */
   #saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
     if (state === 'maintenance' || state === 'unknown' || state === 'unreachable') return
     const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
@@ -171,7 +183,10 @@ export class HealthRecords {
     this.database.run(sql, startOfHour(time), id, state === 'up' ? 0 : 1, responseMs ?? 0)
   }
 
-  /** Deletes old history once an hour. Deleting it row by row would write the same pages again and again. */
+  /**
+   * Deletes expired check history at most once an hour. Deleting it row by row would rewrite the same database pages
+   * repeatedly.
+   */
   #prune(now: number): void {
     const hour = startOfHour(now)
     if (hour === this.#prunedHour) return
@@ -185,7 +200,10 @@ const startOfHour = (time: number): number => time - (time % HOUR_MS)
 
 const monitoredIn = ({key, kind}: Row): Monitored => monitored(kind as MonitoredKind, String(key))
 
-/** True if a result is not older than the recorded one, and changes nothing that decides about later states and alerts. */
+/**
+ * True if a check result only confirms the recorded state: it is not older, and changes nothing that affects later
+ * states or alerts.
+ */
 function confirms(result: Health, recorded: Health | undefined): boolean {
   return (
     recorded !== undefined &&
@@ -197,7 +215,10 @@ function confirms(result: Health, recorded: Health | undefined): boolean {
   )
 }
 
-/** Returns a query for the single results of a service, which looks them up period by period. The service is a parameter. */
+/**
+ * Builds the SQL query for a service's individual check results, looked up period by period. The service name is a
+ * query parameter.
+ */
 function selectResults(columns: string): string {
   const firstPeriod = `select time / ${PERIOD_MS} from results`
   return `with recursive periods (period) as (

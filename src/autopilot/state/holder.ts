@@ -1,11 +1,11 @@
 import fs from 'node:fs'
 
-/** Identifies a process. Process ids are reused, so the start time and the boot id are added. */
+/** Returns a unique ID for a process. PIDs are reused, so the ID also includes the start time and the boot ID. */
 export function holder(pid: number): string {
   return [pid, startTime(pid), bootId()].join(' ')
 }
 
-/** True if the process with this identification is running. */
+/** True if the process with this ID (from `holder`) is still running. */
 export function isAlive(text: string): boolean {
   const pid = Number(text.split(' ')[0])
   return text === holder(pid) && startTime(pid) !== 'ended'
@@ -30,7 +30,7 @@ function processExists(pid: number): boolean {
   }
 }
 
-/** Returns the boot id of this computer; `unknown` without /proc. */
+/** Returns the boot ID of this machine, or `unknown` if /proc is not available. */
 export function bootId(): string {
   return textIn('/proc/sys/kernel/random/boot_id')?.trim() ?? 'unknown'
 }

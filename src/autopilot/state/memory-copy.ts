@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Row, Sqlite, SqliteModule} from './sqlite.js'
 
-/** Preferred over the temporary folder, which may be on the disk that is full. */
+/** RAM disk for the temporary database copy. The regular temporary folder may be on the disk that is full. */
 const RAM_DISK = '/dev/shm'
 const COPY_TIMEOUT_MS = 30_000
 
@@ -12,8 +12,9 @@ const COPY_TIMEOUT_MS = 30_000
 export type Contents = ReadonlyMap<string, ReadonlySet<string>>
 
 /**
- * Fills an empty database with every row that can be read from a file. Only the tables and columns that both have are copied, so
- * the file may be incomplete or from a newer version. SQLite opens only a temporary copy of it. Never throws.
+ * Fills an empty database with every row that can be read from a database file. Only tables and columns that both have
+ * are copied, so the file may be incomplete or from a newer version. SQLite opens only a temporary copy of the file.
+ * Never throws.
  * @param upgrade applies pending migrations to the temporary copy
  */
 export function salvage(target: Sqlite, file: string, module: SqliteModule, upgrade: (copy: Sqlite) => void): void {
@@ -23,7 +24,8 @@ export function salvage(target: Sqlite, file: string, module: SqliteModule, upgr
       const copy = path.join(folder, 'copy.db')
       for (const suffix of ['', '-wal']) {
         if (!fs.existsSync(file + suffix)) continue
-        // Closing the file in this process would release the POSIX locks that SQLite believes it still holds.
+        // Copy with `cp`, because closing the database file in this process would release the POSIX locks that SQLite
+        // holds on it.
         execFileSync('cp', ['--', file + suffix, copy + suffix], {stdio: 'ignore', timeout: COPY_TIMEOUT_MS})
         fs.chmodSync(copy + suffix, 0o600)
       }
@@ -63,7 +65,7 @@ export function contentsOf(sqlite: Sqlite): Contents {
 }
 
 /**
- * Applies the changes that a database in memory has had since `baseline` to the database on disk. Rows that only other processes
+ * Applies the in-memory database's changes since `baseline` to the database on disk. Rows that only other processes
  * changed in the meantime are kept. Must be called in a transaction of `disk`.
  */
 export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): void {
@@ -74,7 +76,7 @@ export function writeBack(memory: Sqlite, baseline: Contents, disk: Sqlite): voi
     const upsert = disk.prepare(`insert into ${table} (${columns.join()}) values (${columns.map(() => '?').join()})
       on conflict do update set ${columns.map((column) => `${column} = excluded.${column}`).join()}`)
     const remove = disk.prepare(`delete from ${table} where ${columns.map((column) => `${column} is ?`).join(' and ')}`)
-    // Updates come first: the old version of an updated row then matches nothing, and the row keeps its position.
+    // Upsert before deleting: the old version of an updated row then matches nothing, and the row keeps its position.
     for (const row of rows) if (!before.has(row)) upsert.run(...(JSON.parse(row) as unknown[]))
     for (const row of before) if (!rows.has(row)) remove.run(...(JSON.parse(row) as unknown[]))
   }

@@ -12,38 +12,38 @@ import {holder, isAlive} from './holder.js'
 export interface StoredNotification extends Notification {
   readonly channel: string
   readonly notBefore: number
-  /** Id of the message with which the notification was sent, if it is not certain that it arrived. */
+  /** ID of the message in which the notification was sent, if delivery is unconfirmed. */
   readonly message?: string
-  /** True while a process is sending it. */
+  /** True while a process is sending the notification. */
   readonly isHeld: boolean
   readonly sentAt?: number
-  /** True if it was given up without knowing whether it had arrived. */
+  /** True if the notification was withdrawn without knowing whether it had been delivered. */
   readonly isDoubtful?: boolean
-  /** Time of the last turn of its subject that it knows of. */
+  /** Time of the subject's latest state change that this notification covers. */
   readonly seen?: number
 }
 
-/** Something that has happened to a subject, e.g. that a service went down. */
+/** A state change of an alert subject, such as a service going down. */
 export interface Turn {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
-  /** Replaces the title of the event. */
+  /** Overrides the event's default alert title. */
   readonly title?: string
-  /** When it began, if that is earlier than when it was certain. */
+  /** When the problem began, if that was before it was confirmed. */
   readonly since?: number
-  /** What it has prevented, for all messages about the problem. */
+  /** The impact of the problem, such as missed backups, shown in every alert about it. */
   readonly effect?: string
 }
 
-/** What messages are about: `health web`, `backup web`. */
+/** The subject of a series of alerts, identified by topic and name, such as `health web` or `backup web`. */
 export interface Subject {
   readonly key: string
-  /** Path of the autopilot file that it belongs to. */
+  /** Path of the config file that the subject belongs to. */
   readonly file: string
-  /** Name in messages. */
+  /** The subject's name as shown in alerts. */
   readonly name: string
-  /** What has happened to it, oldest first. */
+  /** The subject's state changes, oldest first. */
   readonly turns: readonly Turn[]
 }
 
@@ -69,38 +69,43 @@ export class Messages {
     return row && subjectOf(row)
   }
 
-  /** Returns the subjects of which some channel may still have to say something. */
+  /** Returns the alert subjects for which a channel may still have to send a notification. */
   unsettled(file: string): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and file in (?, '') order by key"
     return this.database.all(sql, file).map((row) => subjectOf(row))
   }
 
-  /** True if something has a problem now. */
+  /** True if there is an open problem for this topic and name. */
   isOpen(topic: Topic, name: string): boolean {
     const subject = this.subject(`${topic} ${name}`)
     return subject !== undefined && !isOver(subject)
   }
 
-  /** Returns the subjects of a topic that have a problem now. */
+  /** Returns the alert subjects of a topic that have an open problem. */
   open(topic: Topic): Subject[] {
     const sql = "select * from subjects where is_settled = 0 and key glob ? || ' *' order by key"
     const all = this.database.all(sql, topic).map((row) => subjectOf(row))
     return all.filter((subject) => !isOver(subject))
   }
 
-  /** Records a subject. It is unsettled until every channel has said the last word about it. */
+  /** Saves an alert subject. It stays unsettled until every channel has sent its final notification about it. */
   putSubject({file, key, name, turns}: Subject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS))
     this.database.put('subjects', {key, file, name, turns: kept, is_settled: Number(isSettled)})
   }
 
-  /** Returns until when nothing is said of a name, in ms since 1970; infinity: until it works again. */
+  /**
+   * Returns when each mute expires, by name, in ms since 1970. Infinity means muted until the service is healthy again.
+   */
   mutes(): Map<string, number> {
     const rows = this.database.all('select * from mutes where until is null or until > ?', this.now())
     return new Map(rows.map(({name, until}) => [String(name), until === null ? Infinity : Number(until)]))
   }
 
-  /** @param until absent: until it works again */
+  /**
+   * Mutes the alerts for a service.
+   * @param until ms since 1970; undefined to mute until the service is healthy again
+   */
   mute(name: string, until: number | undefined): void {
     this.database.run('insert or replace into mutes values (?, ?, ?)', name, this.now(), until ?? null)
   }
@@ -109,12 +114,15 @@ export class Messages {
     this.database.run('delete from mutes where name = ?', name)
   }
 
-  /** Ends the silence until something works again, if that began before this time. */
+  /** Removes a mute that lasts until the service is healthy again, if the mute began before the given time. */
   endMute(name: string, before: number): void {
     this.database.run('delete from mutes where name = ? and until is null and since < ?', name, before)
   }
 
-  /** @param about key of the subject, and its last turn that the notification knows of */
+  /**
+   * Queues a notification for a channel. `subject` is the key of its alert subject, and `seen` the time of the latest
+   * state change it covers.
+   */
   add(
     {cause, createdAt, event, id, phase, service, text, title}: Notification,
     channel: string,
@@ -138,7 +146,7 @@ export class Messages {
     )
   }
 
-  /** Returns the last notification of a channel about a subject that was sent, and the one that still waits. */
+  /** Returns a channel's last sent notification and its pending notification about an alert subject. */
   about(subject: string, channel: string): {readonly sent?: StoredNotification; readonly waiting?: StoredNotification} {
     const last = (condition: string): StoredNotification | undefined => {
       const sql = `select * from outbox where subject = ? and channel = ? and sent_at ${condition} order by rowid desc limit 1`
@@ -148,12 +156,12 @@ export class Messages {
     return defined({sent: last('is not null'), waiting: last('is null')})
   }
 
-  /** Returns the number of the last notification. */
+  /** Returns the row ID of the newest notification. */
   last(): number {
     return Number(this.database.get('select max(rowid) as last from outbox')?.['last'] ?? 0)
   }
 
-  /** Gives up a notification that is not true any more. It is remembered if it may have arrived. */
+  /** Withdraws an outdated notification. Its record is kept if it may already have been delivered. */
   withdraw({channel, id, message}: StoredNotification): void {
     const sql =
       message === undefined
@@ -162,20 +170,23 @@ export class Messages {
     this.database.run(sql, channel, id)
   }
 
-  /** Returns notifications that were not sent yet, oldest first. News expire; problems do not, as long as they are true. */
+  /**
+   * Returns unsent notifications, oldest first. Informational ones expire if created before `since`; those about
+   * problems do not.
+   */
   waiting(since: number): StoredNotification[] {
     const sql =
       'select * from outbox where sent_at is null and (created_at >= ? or phase is not null) order by created_at, rowid'
     return this.database.all(sql, since).map((row) => notificationOf(row))
   }
 
-  /** Returns what was sent, newest first. */
+  /** Returns the sent notifications, newest first. */
   sent(limit: number): StoredNotification[] {
     const sql = 'select * from outbox where sent_at is not null order by sent_at desc, rowid desc limit ?'
     return this.database.all(sql, limit).map((row) => notificationOf(row))
   }
 
-  /** Gives up what dead processes had reserved. */
+  /** Releases the notifications that dead processes had claimed for sending. */
   release(): void {
     const held = this.database.all('select distinct holder from outbox where sent_at is null and holder is not null')
     for (const {holder: one} of held.filter((row) => !isAlive(String(row['holder']))))
@@ -183,14 +194,15 @@ export class Messages {
   }
 
   /**
-   * Reserves the notifications that are due for this process. A channel that is in use is left out, because an older message must
-   * not arrive after a newer one.
-   * @param until other processes ignore them until this time, unless this process dies
+   * Claims the due notifications for this process. Skips channels that another process is sending to, so that messages
+   * arrive in order.
+   * @param until other processes ignore the claimed notifications until this time, unless this process dies
    */
   claim(since: number, until: number): StoredNotification[] {
     const now = this.now()
     const waiting = this.waiting(since)
-    // A later time than the end of all leases is from a clock that was ahead.
+    // A `notBefore` beyond the end of any possible lease came from a clock that was ahead, so treat that notification
+    // as due.
     const isLater = ({notBefore}: StoredNotification): boolean => notBefore > now && notBefore <= until
     const busy = new Set(waiting.flatMap((one) => (one.isHeld && isLater(one) ? one.channel : [])))
     const due = waiting.filter((one) => !busy.has(one.channel) && !isLater(one))

@@ -6,11 +6,11 @@ import {fail, type Failure} from '../../domain/failure.js'
 
 /** `autopilot deploy` touches this file in the state folder while it waits for running jobs and replaces the installation. */
 export const PAUSE_FILE = 'paused'
-/** The pause expires, so that a deployment that was killed cannot stop the backups. */
+/** How long the pause file blocks new jobs. It expires so that a killed deployment cannot stop backups forever. */
 const PAUSE_MS = 10 * 60_000
 
 /**
- * Fails with `locked` while no new job may start.
+ * Fails with `locked` while `autopilot deploy` has paused new jobs.
  * @param now ms since 1970
  */
 export function checkNotPaused(stateFolder: string | undefined, now: number): Result<void, Failure> {

@@ -1,6 +1,6 @@
-/** Keeps the results of queries until the tables that they have read may have changed. */
+/** Caches query results until one of the tables they read may have changed. */
 export class QueryCache {
-  /** Results by the names of their tables, then by query. */
+  /** Cached results, keyed by table names and then by query. */
   readonly #results = new Map<string, Map<string, unknown>>()
   #dataVersion: number | undefined
 
@@ -15,7 +15,7 @@ export class QueryCache {
     return results.get(query) as T
   }
 
-  /** Drops the results from every table that a writing statement mentions. */
+  /** Drops the cached results for every table that a write statement mentions. */
   invalidate(sql: string): void {
     for (const names of this.#results.keys())
       if (names.split(',').some((table) => sql.includes(table))) this.#results.delete(names)

@@ -4,7 +4,7 @@ export interface Statement {
   run(...values: readonly unknown[]): {readonly changes: bigint | number}
 }
 
-/** The part of `node:sqlite` that is used. Older versions of Node need a package with the same functions. */
+/** The subset of `node:sqlite` that the autopilot uses. Older Node versions need a package with the same API. */
 export interface SqliteModule {
   readonly DatabaseSync: new (file: string) => Sqlite
 }
@@ -17,7 +17,10 @@ export interface Sqlite {
 
 export type Row = Readonly<Record<string, number | string | null>>
 
-/** Loads SQLite from Node or from a package; undefined if neither has it. The warning of Node that its module is experimental is suppressed. */
+/**
+ * Loads SQLite from Node or from the fallback package, suppressing Node's "experimental" warning. Returns undefined if
+ * neither is available.
+ */
 export async function loadSqlite(): Promise<SqliteModule | undefined> {
   const {emitWarning} = process
   process.emitWarning = () => {}
@@ -26,7 +29,7 @@ export async function loadSqlite(): Promise<SqliteModule | undefined> {
       try {
         return (await import(name)) as SqliteModule
       } catch {
-        // The next module is tried.
+        // This SQLite module is not available, so try the next one.
       }
     }
 

@@ -10,23 +10,23 @@ import {DaemonRecords} from './daemons.js'
 import {holder, isAlive} from './holder.js'
 import {Messages} from './messages.js'
 
-/** A service or another target of a run, with its progress. */
+/** The progress of a run for one service or other target. */
 export interface Step {
   readonly service: string
   readonly state: 'done' | 'planned' | 'started'
   readonly outcome?: Outcome
   readonly upid?: string
-  /** ms since 1970 */
+  /** When the step started, in ms since 1970. */
   readonly startedAt?: number
   readonly endedAt?: number
-  /** Recorded progress; after the step, the result as printed by the command. */
+  /** The step's recorded progress while it runs, and its final result (as the command prints it) afterwards. */
   readonly result?: Readonly<Record<string, unknown>>
-  /** What was done, in this order. */
+  /** The progress messages of the step, oldest first. */
   readonly phases?: readonly StepPhase[]
 }
 
 export interface StepPhase {
-  /** ms since 1970 */
+  /** When the phase began, in ms since 1970. */
   readonly time: number
   readonly text: string
 }
@@ -49,12 +49,12 @@ export type RunKind = (typeof RUN_KINDS)[number]
 export interface Run {
   readonly id: string
   readonly kind: RunKind
-  /** Path of the autopilot file; absent in runs of older versions. */
+  /** Path of the config file. Absent in runs recorded by older versions. */
   readonly file?: string
   readonly startedAt: number
-  /** Absent if the run is in progress or was interrupted. */
+  /** When the run ended. Absent if it is in progress or was interrupted. */
   readonly endedAt?: number
-  /** Number of all steps. The next fields count those that succeeded and failed. */
+  /** Total number of steps in the run. `ok` and `failed` count those that succeeded and failed. */
   readonly steps: number
   readonly ok: number
   readonly failed: number
@@ -66,7 +66,10 @@ export interface ServiceStep extends Step {
   readonly kind: RunKind
 }
 
-/** The recorded state of the autopilot. Steps are recorded before they start, and results together with their notifications. */
+/**
+ * The autopilot's persistent state. A step is recorded before it starts, and its result is recorded together with its
+ * notifications.
+ */
 export class AutopilotState {
   readonly messages: Messages
 
@@ -78,7 +81,7 @@ export class AutopilotState {
     this.messages = new Messages(database, now, processId)
   }
 
-  /** Identifies this process for `isAlive`. */
+  /** The ID of this process in lock records, which `isAlive` can check. */
   get holder(): string {
     return holder(this.processId)
   }
@@ -93,7 +96,7 @@ export class AutopilotState {
     return this.database.outage
   }
 
-  /** Returns to the database file if it works again, with everything that was recorded in memory. */
+  /** Switches back to the database file if it works again, and saves everything that was recorded in memory. */
   reconnect(): void {
     this.database.reconnect()
   }
@@ -102,7 +105,7 @@ export class AutopilotState {
     return this.database.transaction(work)
   }
 
-  /** Returns a text that changes whenever any process has written to the state. */
+  /** Returns a version string that changes whenever any process writes to the state database. */
   version(): string {
     const row = {...this.database.get('pragma data_version'), ...this.database.get('select total_changes() as own')}
     return Object.values(row).join('-')
@@ -134,14 +137,14 @@ export class AutopilotState {
     const sql = `select runs.*, count(service) as steps, sum(outcome is 'ok') as ok, sum(outcome is 'failed') as failed
       from (select * from runs where id = coalesce(?, id) order by started_at desc, id desc limit ?) as runs left join steps on run = id
       group by id order by runs.started_at desc, id desc`
-    // The metrics count all runs at each request.
+    // Cache the list of runs, because the metrics endpoint counts all runs on every request.
     if (id === undefined) return [...this.database.cached(['runs', 'steps'], runOf, sql, null, limit)]
     return this.database.all(sql, id, limit).map((row) => runOf(row))
   }
 
   /**
-   * True if a run is recorded here, or is older than this database and so may be from a lost one. Other runs belong to another
-   * installation that uses the same storage.
+   * True if a run belongs to this installation: it is recorded here, or it predates this database and may come from a
+   * lost one. Other runs belong to another installation that uses the same storage.
    */
   isOwnRun(run: string): boolean {
     const sql =
@@ -167,9 +170,9 @@ export class AutopilotState {
   }
 
   /**
-   * Returns the last step of a service. Runs that are dated in the future, because a clock was ahead, are ignored: they would
-   * hide all later ones.
-   * @param before only steps of earlier runs than this one
+   * Returns the latest step of a service. Ignores runs dated in the future by a wrong clock, because they would hide
+   * all later runs.
+   * @param before only consider runs earlier than this one
    */
   lastStep(service: string, kind: RunKind, before = '~'): ServiceStep | undefined {
     // `cross join` makes SQLite read the runs first, in the order of the index, so that it can stop at the newest.
@@ -180,7 +183,10 @@ export class AutopilotState {
     return row && serviceStepOf(row)
   }
 
-  /** Returns the last step of a service that was not merely missed because something was offline or busy. */
+  /**
+   * Returns the latest step of a service, ignoring steps that were missed because a host or storage was offline or
+   * busy.
+   */
   lastAttempt(service: string, kind: RunKind): ServiceStep | undefined {
     const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
       where kind = ? and runs.started_at <= ? and (state <> 'done' or steps.started_at is not null)
@@ -191,8 +197,8 @@ export class AutopilotState {
   }
 
   /**
-   * Gives up what earlier runs of a kind have missed, and returns these steps.
-   * @param by the run that does it instead
+   * Closes the missed steps of earlier runs of a kind, and returns those steps.
+   * @param by the run that replaces them
    */
   closeMissed(kind: RunKind, services: readonly string[], by: string): Step[] {
     const sql = `select steps.* from steps join runs on id = run
@@ -204,7 +210,7 @@ export class AutopilotState {
     })
   }
 
-  /** Gives a step up, and ends its run if it was the last one. */
+  /** Marks a step as failed, and ends its run if no other step is open. */
   private closeStep(run: string, {result, service}: Step, more: object): void {
     this.endStep(run, service, 'failed', {...result, ...more})
     const isOpen = ({outcome, state}: Step): boolean =>
@@ -220,8 +226,8 @@ export class AutopilotState {
   }
 
   /**
-   * Records that interrupted restores in place will not be completed.
-   * @param run the run that has taken their place
+   * Closes a service's interrupted in-place restores, so that they are never resumed.
+   * @param run the run that replaces them
    * @param isReplaced selects the restores; by default, all of them
    */
   closeRestores(service: string, run: string, isReplaced: (step: ServiceStep) => boolean = () => true): void {
@@ -247,13 +253,15 @@ export class AutopilotState {
     return {count, of}
   }
 
-  /** Returns the runs on which a running process is working. */
+  /** Returns the IDs of the runs that a live process is working on. */
   activeRuns(): Set<string> {
     const held = this.database.all('select distinct run, holder from locks')
     return new Set(held.flatMap((row) => (isAlive(String(row['holder'])) ? [String(row['run'])] : [])))
   }
 
-  /** Returns the run that is working on each service now. Those that wait for their turn are left out. */
+  /**
+   * Returns the run that currently holds the lock of each service. Services that are still queued in a run are omitted.
+   */
   busy(): Map<string, string> {
     const held = this.database.all('select service, run, holder from locks')
     return new Map(
@@ -261,13 +269,14 @@ export class AutopilotState {
     )
   }
 
-  /** True if a running process is working on a run that includes a service. */
+  /** True if a live process is working on a run that includes the service. */
   isRunning(service: string): boolean {
     return [...this.activeRuns()].some((run) => this.step(run, service) !== undefined)
   }
 
   /**
-   * Locks a service for this process, and returns its step as it was before.
+   * Locks a service for this process, marks its step as started, and returns the step's previous state. Fails with
+   * `locked` if another run holds the lock.
    * @param parent a run of this process whose lock the step may use
    */
   startStep(run: string, service: string, parent?: string): Result<Step, Failure> {
@@ -287,7 +296,7 @@ export class AutopilotState {
     })
   }
 
-  /** Locks something that only one run may use at a time. */
+  /** Takes a named lock for a run. Fails with `locked` if a live process already holds it. */
   lock(run: string, what: string): Result<void, Failure> {
     return this.transaction(() => this.#lock(run, what))
   }
@@ -315,7 +324,7 @@ export class AutopilotState {
     this.database.run('update steps set upid = ? where run = ? and service = ?', upid, run, service)
   }
 
-  /** Records what a step is doing now, for people. */
+  /** Adds a human-readable progress message to a step. */
   addPhase(run: string, service: string, text: string): void {
     const sql = `update steps set phases = json_insert(iif(json_valid(phases), phases, '[]'), '$[#]', json_object('time', ?, 'text', ?))
       where run = ? and service = ?`
@@ -371,7 +380,7 @@ export class AutopilotState {
     this.database.put('sightings', {service, seen: JSON.stringify(sightings)})
   }
 
-  /** Returns the guests that are services because of `guests: all` in an autopilot file. */
+  /** Returns the guests that a config file manages through `guests: all`. */
   guests(file: string): KnownGuest[] {
     return this.database
       .all('select guest from guests where file = ? order by rowid', file)
@@ -401,7 +410,7 @@ export class AutopilotState {
     return new DaemonRecords(this.database, this.processId)
   }
 
-  /** Returns when a scheduled job was last done, in ms since 1970. */
+  /** Returns when a scheduled job last ran, in ms since 1970. */
   lastTime(job: string): number | undefined {
     return numberIn(this.database.get('select last from schedules where name = ?', job)?.['last'])
   }

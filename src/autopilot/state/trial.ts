@@ -6,7 +6,10 @@ const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.r
 
 interface ConfigFile {
   readonly file: string
-  /** Names of the services that are not guests. They are real even during a trial. */
+  /**
+   * Names of the services that are not guests. Their records are real even while the config file is used with a
+   * simulator.
+   */
   readonly onHosts: readonly string[]
 }
 
@@ -22,7 +25,7 @@ export function trackTrial(database: Database, settings: ConfigFile, simulator: 
   const recorded = () => database.get('select simulator, since from trials where file = ?', file)
   if (recorded()?.['simulator'] === simulator) return
   database.transaction(() => {
-    // Another process may have been faster.
+    // Read the record again inside the transaction, because another process may have changed it.
     const trial = recorded()
     if (trial?.['simulator'] === simulator) return
     if (trial !== undefined) forgetTrial(database, settings, Number(trial['since']))
@@ -57,6 +60,6 @@ function forgetTrial(database: Database, {file, onHosts}: ConfigFile, since: num
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
   database.run(`delete from health where id in (${health})`, names)
   database.run('delete from templates where file = ?', file)
-  // Deleted guests stay for as long as they have backups, which are then from before the trial.
+  // Keep the records of deleted guests: any backups that they still have are real ones from before the simulator trial.
   database.run(`delete from guests where file = ? and ${EXISTS}`, file)
 }

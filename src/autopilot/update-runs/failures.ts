@@ -5,7 +5,7 @@ import type {RollbackPoint} from '../settings/update.js'
 import type {RestoredData} from './rollbacks.js'
 
 export function notInstalled(name: string, problem: string, wayBack: RollbackPoint | undefined): Failure {
-  return failure('task-failed', `the update of ${name} failed, but it still works: ${problem}`, {
+  return failure('task-failed', `the update of ${name} failed, but the service still works: ${problem}`, {
     hint:
       wayBack === undefined
         ? `To try again: homelab autopilot update ${name}`
@@ -27,8 +27,8 @@ export function rolledBack(name: string, problem: string, restored: RestoredData
 export function cannotUndo(service: ServiceSettings, problem: string): Failure {
   return failure(
     'rollback-failed',
-    `${service.name} does not work after its update, and there is nothing to return to: ${problem}`,
-    {hint: `Repair it by hand. ${restoreHint(service)}`},
+    `${service.name} does not work after its update, and there is no rollback point: ${problem}`,
+    {hint: `Repair the service manually. ${restoreHint(service)}`},
   )
 }
 
@@ -36,7 +36,7 @@ export function undoneTooLate(name: string, problem: string, {time}: RollbackPoi
   return failure(
     'rollback-failed',
     `${name} does not work after its update of ${new Date(time).toISOString()}, which was not undone: ${problem}`,
-    {hint: `To undo it, and lose what was stored since then: homelab autopilot rollback ${name}`},
+    {hint: `To roll back, which loses all data stored since the update: homelab autopilot rollback ${name}`},
   )
 }
 
@@ -44,11 +44,11 @@ export function notUndone(service: ServiceSettings, problem: string, {hint, mess
   const namesBackup = hint?.includes(`backup restore ${service.name} `) === true
   return failure(
     'rollback-failed',
-    `${service.name} does not work after its update (${problem}), and undoing that failed: ${message}`,
+    `${service.name} does not work after its update (${problem}), and the rollback failed: ${message}`,
     {hint: namesBackup ? hint : [hint, restoreHint(service)].filter(Boolean).join('. ')},
   )
 }
 
 function restoreHint({name}: ServiceSettings): string {
-  return `To restore its last backup: homelab autopilot backup restore ${name} --in-place`
+  return `To restore the latest backup: homelab autopilot backup restore ${name} --in-place`
 }

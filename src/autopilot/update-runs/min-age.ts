@@ -5,11 +5,12 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {isBlind, minAgeOf, type AvailableUpdate, type Installer} from '../settings/update.js'
 import {isSightingOf} from '../updates/age.js'
 
-const UNKNOWN_AGE = 'its age is unknown. Set update.check, or set update.min_age to 0s'
+const UNKNOWN_AGE = 'the age of the update is unknown. Set update.check, or set update.min_age to 0s'
 
 /**
- * Looks for updates, records when each was first seen, and marks those that are too new as `waiting`. Fails like the installer.
- * @param ignoresAge true if nothing has to wait
+ * Lists a service's available updates, records when each was first seen, and marks those newer than `min_age` as
+ * `waiting`. Passes on the installer's failure, such as `task-failed` or `unreachable`.
+ * @param ignoresAge true to ignore `min_age`
  */
 export function findUpdates(
   {settings, state, timing}: Autopilot,
@@ -28,7 +29,7 @@ export function findUpdates(
 
     const now = timing.now()
     const securityMinAgeMs = Math.min(minAgeMs, update?.securityMinAgeMs ?? settings.updates.securityMinAgeMs ?? 0)
-    // A time from a clock that was ahead would delay the update by that much.
+    // Cap first-seen times at the current time, because one recorded by a clock that was ahead would delay the update.
     const sightings = state.sightings(name).map((seen) => ({...seen, firstSeen: Math.min(seen.firstSeen, now)}))
     const rule = {now, minAgeMs, securityMinAgeMs, sightings}
     const aged = yield* await installer.applyAge(found, rule)

@@ -10,14 +10,20 @@ import {isBackedUpFirst, needsBackup} from './update-backups.js'
 export interface UpdatePreview {
   readonly service: string
   readonly strategy?: string
-  /** Where the service would be backed up first. `false` for a Compose project that is updated without a backup. */
+  /** The destination of the pre-update backup. `false` for a Compose project that is updated without a backup. */
   readonly backupTo?: string | false
   readonly minAgeSeconds: number
-  /** What the last check found. A new check would download images and package lists. */
+  /**
+   * The updates that the last check found. A dry run does not check again, because that would download images and
+   * package lists.
+   */
   readonly updates: readonly AvailableUpdate[]
 }
 
-/** Describes an update without changing anything. Fails if the backup before it could not be made. */
+/**
+ * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
+ * not be made.
+ */
 export function previewUpdate(
   autopilot: Autopilot,
   service: ServiceSettings,

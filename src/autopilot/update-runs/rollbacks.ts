@@ -12,27 +12,33 @@ import {failureText, ServiceRuns, type Notice, type RunOptions, type RunResult} 
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface Return {
-  /** `rolledBack` is recorded so that a continued run does not roll back twice, which would delete newer data of the service. */
+  /**
+   * The progress of a rollback. `rolledBack` is recorded so that a resumed run does not roll back twice, which would
+   * delete newer data.
+   */
   readonly phase: 'rollBack' | 'rolledBack'
   readonly wayBack: RollbackPoint
   /** Set once the old images have failed, and the backup from before the update is being restored. */
   readonly restore?: {readonly run: string; readonly backup: string}
 }
 
-/** The restore that a rollback needed. */
+/** Describes the backup that a rollback had to restore. */
 export interface RestoredData {
   /** ID of the backup from before the update. */
   readonly backup: string
-  /** Says what was restored, and where the replaced data was moved. */
+  /** A summary of what was restored, and where the replaced data was moved. */
   readonly summary: string
 }
 
 export interface RollbackOptions extends RunOptions {
-  /** Decides whether a backup is restored, because the old version does not work with the current data. Default: no. */
+  /**
+   * Asks whether to restore the pre-update backup when the old version does not work with the current data. Default: do
+   * not restore.
+   */
   readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
 }
 
-/** After these failures the old version was not even tried, so they say nothing about the data. */
+/** Failure kinds that mean the rollback never started the old version, so they are no reason to restore the data. */
 const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'conflict',
   'not-found',
@@ -44,13 +50,13 @@ const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
 /** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
 const STEADY = 3
 const PAUSE_MS = 5000
-/** How long a service may need to start, e.g. after a restart of its guest. */
+/** How long a service may take to become healthy after a change, for example after its guest reboots. */
 const SETTLE_MS = 300_000
-/** Base of runs that change a service, and then check whether it works. */
+/** Base class for updates and rollbacks, which change a service and then check that it works. */
 export abstract class CheckedChanges<T extends object, Options extends RunOptions> extends ServiceRuns<T, Options> {
   /**
-   * Rolls a service back, and checks whether it works. If it does not, restores the backup from before the update.
-   * @param to the target of the rollback, which is recorded so that another process can continue
+   * Rolls a service back and checks that it works. If it does not, restores the backup from before the update.
+   * @param to the rollback target, which is recorded so that another process can resume
    */
   protected async rollBackTo(
     run: string,
@@ -84,7 +90,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const problem = await this.settle(name, updater, signal)
     return problem === undefined
       ? ok({backup, summary: restored.value})
-      : fail('check-failed', `it does not work with the data from before the update either: ${problem}`, {
+      : fail('check-failed', `the service does not work with the data from before the update either: ${problem}`, {
           hint: restored.value,
         })
   }
@@ -107,10 +113,12 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const problem = await this.settle(name, updater, signal)
     return problem === undefined
       ? ok(undefined)
-      : fail('check-failed', `it does not work in its old state either: ${problem}`)
+      : fail('check-failed', `the service does not work in its old state either: ${problem}`)
   }
 
-  /** Waits until a service works reliably. Returns the problem if it does not. */
+  /**
+   * Waits until a service passes several health checks in a row. Returns the last problem if it does not do so in time.
+   */
   protected async settle(name: string, updater: Updater, signal: AbortSignal): Promise<string | undefined> {
     const {timing} = this.autopilot
     const started = timing.now()
@@ -139,17 +147,17 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
 export interface Rollback {
   readonly service: string
   readonly run: string
-  /** The restored snapshot or images. `time` is when they were saved. */
+  /** ID of the rollback point (a snapshot or Docker images) that was restored. `time` is when it was created. */
   readonly wayBack: string
   readonly time: string
   readonly restored?: RestoredData
 }
 
-/** Runs that undo the last update of services. */
+/** Rolls back the last update of each service. */
 export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
   protected readonly kind = 'rollback'
 
-  /** Returns the newest saved state of a service. */
+  /** Returns the newest rollback point of a service. Fails with `not-found` if there is none. */
   async find({name}: ServiceSettings, updater: Updater): Promise<Result<RollbackPoint, Failure>> {
     return (await updater.waysBack()).andThen(([newest]) =>
       newest === undefined
@@ -160,7 +168,9 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     )
   }
 
-  /** Rolls a service back to the confirmed state, even if a later update has saved a newer one since. */
+  /**
+   * Rolls a service back to the rollback point that the user confirmed, even if a later update has created a newer one.
+   */
   returnTo(service: ServiceSettings, wayBack: RollbackPoint, options: RollbackOptions): Promise<RunResult<Rollback>> {
     const run = this.plan([service])
     this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack} satisfies Return)
@@ -171,7 +181,7 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     return result.match(
       ({restored, time}): Notice => ({
         event: 'rollback_executed',
-        text: `back to its state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
+        text: `rolled back to the state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
       }),
       (failed) => ({event: 'update_failed', text: failureText(failed)}),
     )

@@ -12,7 +12,10 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {isImageUpdate} from '../settings/update.js'
 
-/** True if an update does not save the data of a service by itself, as a snapshot does. */
+/**
+ * True if a service needs a backup before an update, because its rollback point (Docker images) does not include its
+ * data.
+ */
 export function needsBackup({update}: ServiceSettings): boolean {
   return isImageUpdate(update)
 }
@@ -27,13 +30,16 @@ export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
 }
 
 /**
- * Makes and restores the backups from before updates. Each backup or restore is an ordinary run of its own, which works under the
- * lock of its `parent`, the update or rollback.
+ * Creates and restores pre-update backups. Each backup or restore is a separate run that shares the lock of its
+ * `parent`, the update or rollback run.
  */
 export class UpdateBackups {
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Backs up a service. Fails like a backup, or with `refused` if the backup does not protect all data. */
+  /**
+   * Makes the pre-update backup of a service. Fails with the backup's own failure, or with `refused` if the backup does
+   * not protect all data.
+   */
   async make(parent: string, service: ServiceSettings, {signal}: RunOptions): Promise<Result<Backup, Failure>> {
     const {catalog, state} = this.autopilot
     const {name} = service
@@ -73,20 +79,22 @@ export class UpdateBackups {
       .find((backup) => backup.run === backupRun && isTrusted(backup))
   }
 
-  /** Checks and records a restore in place, and returns its run. Fails if the backup cannot be restored in place. */
+  /**
+   * Validates and records an in-place restore, and returns its run ID. Fails if the backup cannot be restored in place.
+   */
   planRestore(service: ServiceSettings, backup: Backup): Async<string> {
     const restores = this.autopilot.part(RestoreRuns)
     const order = {from: backup, inPlace: true}
     return restores.preview(service, order, true).map(() => restores.order(service, order))
   }
 
-  /** Performs or completes a restore, and returns its summary, which says where the replaced data is. */
+  /** Runs or resumes a restore, and returns its summary, which says where the replaced data was moved. */
   restore(parent: string, {name}: ServiceSettings, run: string, {signal}: RunOptions): Async<string> {
     const {autopilot} = this
     return safeTry(async function* () {
       const {results} = yield* await autopilot.part(RestoreRuns).resume(run, {parallel: 1, parent, signal})
       for (const result of results) if (!result.ok) return err(result.error)
-      // Another process may have ended the restore in the meantime.
+      // Read the result from the state database, because another process may have finished the restore in the meantime.
       const {outcome, result = {}} = autopilot.state.step(run, name) ?? {}
       return outcome === 'ok' ? ok(String(result['summary'])) : fail('task-failed', String(result['message']))
     })

@@ -43,33 +43,36 @@ export interface UpdateResult {
   readonly warnings?: readonly string[]
 }
 
-/** State that is recorded before each phase, so that another process can continue the run. */
+/** The progress of an update, recorded before each phase so that another process can resume the run. */
 interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<Return, 'restore'> {
   readonly phase: 'apply' | 'validate' | Return['phase']
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
   readonly warnings?: readonly string[]
-  /** True if nothing but `updates` may be installed. */
+  /** True if only the versions in `updates` may be installed, because `min_age` applies. */
   readonly isLimited?: boolean
   /** True if the update script had nothing to install. */
   readonly isUnchanged?: boolean
   /** When the installation began, in ms since 1970. Absent in runs of older versions. */
   readonly begunAt?: number
-  /** The problem because of which the update has to be undone. */
+  /** The problem that makes a rollback necessary. */
   readonly problem?: string
 }
 
-/** If an update was interrupted for longer, it is not undone automatically, because too much new data would be lost. */
+/**
+ * Maximum age of an interrupted update that is still rolled back automatically. A later rollback would lose too much
+ * new data.
+ */
 const LATEST_UNDO_MS = 2 * 3_600_000
 const RECENT_STEPS = 50
 const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
 
-/** Runs that update services. If a service does not work afterwards, its update is undone. */
+/** Updates services, and rolls back the update of any service that does not work afterwards. */
 export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   protected readonly kind = 'update'
   protected override readonly canRepeat = true
 
-  /** Looks for updates of a service, and sends a notification if there are new ones. */
+  /** Checks a service for updates, and sends a notification if there are new ones. */
   async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {name, update} = service
     if (update?.strategy === 'script' && update.check === undefined) {
@@ -80,7 +83,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
 
     if (isBlind(update))
       return ok([
-        {name: HELPER_COMMAND, state: 'not checked', reason: 'it cannot list updates without installing them'},
+        {name: HELPER_COMMAND, state: 'not checked', reason: 'the script cannot list updates without installing them'},
       ])
 
     const updater = await this.autopilot.part(Updaters).of(service)
@@ -92,7 +95,10 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     })
   }
 
-  /** Records what is available, and sends a notification if any of that is new. Waiting updates are announced once they are old enough. */
+  /**
+   * Records the available updates, and sends a notification if any is new. Updates waiting for `min_age` are announced
+   * once they are old enough.
+   */
   private tell(name: string, found: readonly AvailableUpdate[]): void {
     const {state} = this.autopilot
     const known = found.filter(({state: of}) => of !== 'on hold' && of !== 'phased' && of !== 'not checked')
@@ -152,12 +158,13 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     }
 
     if (progress.phase === 'validate') {
-      enter(progress, 'check whether it works')
+      enter(progress, 'run health checks')
       const problem = await this.settle(name, updater, options.signal)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
       const {problem: failed, wayBack} = progress
       if (problem === undefined) {
-        // The update failed, but the service still works. A rollback would only delete data that it has stored since.
+        // Do not roll back a failed update if the service still works, because that would only delete the data stored
+        // since.
         return failed === undefined
           ? ok(await this.finish(run, name, updater, progress))
           : err(notInstalled(name, failed, wayBack))
@@ -178,7 +185,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     )
     state.putUpdates(name, [...left, ...waiting])
     forgetSightings(this.autopilot, name, updates)
-    // Otherwise, `rollback` would return to this snapshot instead of the one from before the last real update.
+    // Delete the snapshot if nothing was installed. Otherwise `rollback` would use it instead of the one from before
+    // the last real update.
     if (isUnchanged && wayBack !== undefined) await updater.forget(wayBack)
     return {
       service: name,
@@ -219,7 +227,10 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     )
   }
 
-  /** Saves the present state if there are updates and the service works. Returns the result if there is nothing to install. */
+  /**
+   * Prepares an update: finds updates, checks the service's health, backs it up and creates a rollback point. Returns
+   * the final result if there is nothing to install.
+   */
   private async begin(
     run: string,
     service: ServiceSettings,
@@ -231,7 +242,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const {name} = service
     const backups = autopilot.part(UpdateBackups)
     await backups.finishInterrupted(run, service, options)
-    onPhase?.(`${name}: look for updates`)
+    onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) return err(available.error)
     await this.forgetOld(updater)
@@ -253,7 +264,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const problem = await this.problemOf(name, updater)
     if (problem !== undefined) {
       return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
-        hint: `Repair it first. To check it: homelab autopilot check ${name}`,
+        hint: `Repair the service first. To check it: homelab autopilot check ${name}`,
       })
     }
 
@@ -262,7 +273,8 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (made.isErr()) return err(made.error)
     const backup = made.value
     const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // A package manager reports these again after installing, unless it only sees the allowed versions.
+    // Add warnings only for what the package manager will not report again after installing. With `min_age`, it sees
+    // only the allowed versions.
     const warnings = leftTexts(
       found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
     )
@@ -270,7 +282,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     for (const component of backup?.components ?? [])
       if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
 
-    onPhase?.(`${name}: keep the present state`)
+    onPhase?.(`${name}: create a rollback point`)
     const kept = await updater.keep(run)
     return kept.map((wayBack) => ({
       phase: 'apply',
@@ -281,12 +293,12 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     }))
   }
 
-  /** True if the same updates were undone before, by a run or by a user. */
+  /** True if the same updates were rolled back before, automatically or by the user. */
   private wasUndone(run: string, name: string, updates: readonly AvailableUpdate[]): boolean {
     const steps = this.autopilot.state
       .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
       .filter((step) => step.run !== run)
-    // Runs that found no updates are ignored.
+    // Find the last run that had updates to install, skipping runs that found none.
     const last = steps.find(({result}) => Array.isArray(result?.['updates']) && result['updates'].length > 0)
     if (last === undefined || versionsOf(last.result?.['updates'] as AvailableUpdate[]) !== versionsOf(updates))
       return false
@@ -296,7 +308,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     )
   }
 
-  /** Deletes expired snapshots or images. Problems are ignored, because they do not concern the update. */
+  /** Deletes expired rollback points. Errors are ignored, because they do not affect the update. */
   private async forgetOld(updater: Updater): Promise<void> {
     const {settings, timing} = this.autopilot
     const old = (await updater.waysBack())

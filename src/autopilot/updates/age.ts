@@ -1,8 +1,8 @@
 import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
 
 /**
- * Marks each update that is too new as `waiting`, and returns the sightings to record. A version that is no longer offered is
- * forgotten, unless a package source could not be read.
+ * Marks each update that is newer than `min_age` as `waiting`, and returns the first-seen times to record. A version
+ * that is no longer offered is forgotten, unless a package source was unreachable.
  */
 export function ageEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const isIncomplete = found.some(({state}) => state === 'out of reach')
@@ -18,13 +18,16 @@ export function ageEach(found: readonly AvailableUpdate[], rule: AgeRule): AgedU
   return {updates, sightings: [...sightings]}
 }
 
-/** Like `ageEach`, for an installer that cannot choose between updates: all of them wait for the newest. */
+/**
+ * Applies `min_age` for an installer that cannot install updates selectively: all updates wait until the newest is old
+ * enough.
+ */
 export function ageTogether(found: readonly AvailableUpdate[], rule: AgeRule): AgedUpdates {
   const {sightings, updates} = ageEach(found, rule)
   return {updates: delayOthers(updates, () => true), sightings}
 }
 
-/** Makes the selected updates wait until none of the others is too new. Changes nothing if no update is waiting. */
+/** Delays the selected updates until every waiting update is old enough. Changes nothing if no update is waiting. */
 export function delayOthers(
   updates: readonly AvailableUpdate[],
   isBlocked: (update: AvailableUpdate) => boolean,
@@ -34,12 +37,15 @@ export function delayOthers(
   const readyAt = Math.max(...times)
   return updates.map((update) =>
     update.state === undefined && isBlocked(update)
-      ? {...waitingUntil(update, readyAt), reason: 'it cannot be installed without a newer update'}
+      ? {...waitingUntil(update, readyAt), reason: 'depends on another update that is still too new'}
       : update,
   )
 }
 
-/** @param readyAt ms since 1970 */
+/**
+ * Marks an update as waiting for `min_age`.
+ * @param readyAt when the update will be old enough, in ms since 1970
+ */
 export function waitingUntil(update: AvailableUpdate, readyAt: number): AvailableUpdate {
   return {...update, state: 'waiting', waitingUntil: new Date(readyAt).toISOString()}
 }

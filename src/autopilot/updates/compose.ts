@@ -10,7 +10,10 @@ import type {Programs} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {ImageUpdates, isActive, type Stack} from './images.js'
 
-/** Prints the services whose containers share the network, IPC or processes of a container that does not exist any more. */
+/**
+ * Shell script that prints the Compose services whose containers share the network, IPC or PID namespace of a deleted
+ * container.
+ */
 const ORPHANS = `label=com.docker.compose
 ids=$(docker ps --all --quiet --filter "label=$label.project=$1" --filter "label=$label.oneoff=False") || exit
 modes='{{.HostConfig.NetworkMode}} {{.HostConfig.IpcMode}} {{.HostConfig.PidMode}}'
@@ -21,7 +24,10 @@ for id in $ids; do
       docker inspect --format "{{index .Config.Labels \\"$label.service\\"}}" "$id"
   done
 done`
-/** A container may join one that joins another one, and so on. */
+/**
+ * Maximum length of a chain of containers that share each other's namespaces, and so the number of rounds needed to
+ * recreate them.
+ */
 const MAX_LINKS = 5
 
 /** Updates the containers of a Compose project to the newest images in their registries. */
@@ -38,7 +44,7 @@ export class ComposeUpdates extends ImageUpdates {
 
 class ComposeStack implements Stack {
   readonly pullHint =
-    'Check the network and docker login. To skip this image, set pull_policy: never for it in the Compose file'
+    'Check the network and docker login. To skip an image, set pull_policy: never for it in the Compose file'
   #project: ComposeProject | undefined
 
   constructor(
@@ -62,14 +68,16 @@ class ComposeStack implements Stack {
     const project = await this.read()
     if (project.isErr()) return err(project.error)
     const {host, isOld, name, program, services} = project.value
-    // Without this option, `pull_policy: always` in the Compose file would pull newer images. The older program never does that.
+    // Pass `--pull missing`, because `pull_policy: always` in the Compose file would otherwise pull newer images.
+    // Compose v1 never pulls here.
     const up = (...more: readonly string[]): Promise<Result<string, Failure>> => {
       const args = [...program.args, 'up', '--detach', ...(isOld ? [] : ['--pull', 'missing']), ...more]
       return this.programs.run({...program, args, host})
     }
     const containers = await this.containers()
     if (containers.isErr()) return err(containers.error)
-    // A stopped container of a profile stays stopped, unless it needs another image, as after a failed update.
+    // Leave the stopped containers of a Compose profile stopped, unless they need a different image, as after a failed
+    // update.
     const isOutdated = ({image = '', name: key}: ComposeService): boolean =>
       containers.value.some(
         (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
@@ -84,7 +92,7 @@ class ComposeStack implements Stack {
       const stale = services.flatMap((service) => (orphans.has(service.name) ? [service.name] : []))
       if (stale.length === 0) break
       const created = await up('--no-deps', '--force-recreate', ...stale)
-      // The first attempt may have failed only because of these.
+      // Retry `compose up` if it failed, because the orphaned containers may have been the only cause.
       started = created.isErr() || started.isOk() ? created : await upWanted()
     }
 

@@ -2,12 +2,14 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import type {AvailableUpdate} from '../settings/update.js'
 
-/** True for what an installation changes. Packages that are installed only in part are repaired by it. */
+/** True if an update run would install this entry. That includes half-installed packages, which the run repairs. */
 export function isInstallable({state}: AvailableUpdate): boolean {
   return state === undefined || state === 'half-installed'
 }
 
-/** Describes what somebody should know of, because it will not be installed by itself. */
+/**
+ * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
+ */
 export function leftTexts(found: readonly AvailableUpdate[]): string[] {
   return found.flatMap(({available, name, reason, state}) => {
     const why = reason === undefined ? '' : `: ${reason}`
@@ -25,12 +27,12 @@ export function unreadFailure(found: readonly AvailableUpdate[]): Failure | unde
   const isRefused = unread.some(({reason = ''}) => reason.startsWith('401'))
   return failure(
     isRefused ? 'refused' : 'unreachable',
-    `cannot look for all updates: ${leftTexts(unread).join('; ')}`,
+    `cannot check for all updates: ${leftTexts(unread).join('; ')}`,
     {
       ...(isRefused && {
         hint: unread.some(({name}) => name.includes('://enterprise.proxmox.com/'))
           ? 'This repository needs a subscription. For the commands that choose another one: homelab doctor'
-          : 'Disable the repository, or correct its login',
+          : 'Disable the repository, or correct its credentials',
       }),
     },
   )

@@ -31,7 +31,10 @@ export interface GuestUpdateSettings extends GuestAccess {
   readonly update: ProgramUpdate
 }
 
-/** A simulated guest boots within seconds, so a trial need not wait for minutes before a broken one is rolled back. */
+/**
+ * Boot time limit for a simulated guest. It boots within seconds, so a broken one can be rolled back without waiting
+ * minutes.
+ */
 const SIMULATED_BOOT_MS = 30_000
 const MARK = 'homelab-'
 const SNAPSHOT = new RegExp(`^${MARK}(\\d{8}-\\d{6}-[0-9a-z]{4})$`)
@@ -77,7 +80,7 @@ export class GuestUpdates extends Service implements Updater {
     const applied = await this.installer.apply(run, again, only)
     if (applied.isErr() || !applied.value.needsRestart) return applied
     if (!this.settings.update.restart)
-      return ok({...applied.value, warnings: [`it has to be restarted to use all updates`]})
+      return ok({...applied.value, warnings: ['a reboot is required to complete the updates']})
     return this.withGuest((guest) => this.pve.service(PowerService).power('reboot', guest, {}, this.options)).then(
       (restarted) => restarted.map(() => applied.value),
     )
@@ -111,9 +114,9 @@ export class GuestUpdates extends Service implements Updater {
         .map(({createdAt}) => wayBackOf(run, createdAt, now))
         .mapErr((failed) => ({
           ...failed,
-          message: `no snapshot, so ${service.name} was not updated: ${failed.message}`,
+          message: `${service.name} was not updated, because its snapshot failed: ${failed.message}`,
           ...(failed.details?.['reason'] === 'storage-feature' && {
-            hint: `${failed.hint}. Or update without a way back: set snapshot: false in update`,
+            hint: `${failed.hint}. To update without a rollback point, set update.snapshot to false`,
           }),
         }))
     })

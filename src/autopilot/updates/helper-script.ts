@@ -5,20 +5,24 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Applied} from '../settings/update.js'
 
-/** The Proxmox community scripts install this command. It downloads the application's update script and runs it. */
+/**
+ * The update command that the Proxmox community scripts install. It downloads the application's update script and runs
+ * it.
+ */
 export const HELPER_COMMAND = '/usr/bin/update'
 
 /**
- * Runs the command unattended. `PHS_SILENT` skips its menus. It calls `clear`, which fails without `TERM`, and records versions in
- * `HOME`. Neither `pct exec` nor `systemd-run` reliably sets those, or a `PATH` with /usr/local.
+ * Shell script that runs the community scripts' update command unattended. `PHS_SILENT` skips its menus. The command
+ * calls `clear`, which fails without `TERM`, and records versions in `HOME`. Neither `pct exec` nor `systemd-run`
+ * reliably sets those, or a `PATH` with /usr/local.
  */
 export const HELPER_SCRIPT = `export PHS_SILENT=1 TERM=xterm HOME=/root DEBIAN_FRONTEND=noninteractive
 export PATH="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 ${HELPER_COMMAND}`
 
-/** The exit codes with which the scripts decline an unattended update, as in their own `update-apps.sh`. */
+/** The exit codes with which the community scripts refuse an unattended update, taken from their `update-apps.sh`. */
 const REFUSALS = dictionary({
-  75: 'this update needs answers. Run update in the console of the container',
+  75: 'this update needs interactive input. Run update in the console of the container',
   113: 'the container has fewer cores or less memory than the script requires',
   114: 'the container has too little free space',
 })
@@ -29,8 +33,8 @@ const ERROR_MARK = /^[\u2716\u2717]/
 const NEW_VERSION = /Update available: (.+) (\S+) (?:\u2192|->) (\S+)$/
 
 /**
- * Interprets the exit code and the output of the command. Fails with `task-failed`, also for the two failures after which it exits
- * with 0: a script that could not be downloaded, and an error message followed by a bare `exit`.
+ * Interprets the exit code and output of the community scripts' update command. Fails with `task-failed`, including for
+ * two failures that exit with 0: a script that could not be downloaded, and an error message followed by a bare `exit`.
  */
 export function readHelperResult(code: string, log: string): Result<Applied, Failure> {
   const lines = trimmedLines(stripVTControlCharacters(log.replaceAll('\r', '\n'))).map((line) =>

@@ -17,8 +17,8 @@ interface HostAccess {
 }
 
 /**
- * Returns the updater for services on this computer or another one. There are no snapshots, so an update can be undone only by a
- * script or a plugin.
+ * Returns the updater for a service on this machine or an SSH host. Without snapshots, only an `undo` command or a
+ * plugin can roll an update back.
  */
 export function hostUpdater(
   {name}: Pick<ServiceSettings, 'name'>,
@@ -50,7 +50,7 @@ export function hostUpdater(
     probe: () => installer.probe(),
     apply: async (id, again, only) =>
       (await installer.apply(id, again, only)).map((applied) =>
-        applied.needsRestart ? {...applied, warnings: ['it has to be restarted to use all updates']} : applied,
+        applied.needsRestart ? {...applied, warnings: ['a reboot is required to complete the updates']} : applied,
       ),
     keep: (id) => undoer.keep(id),
     rollBack: (to) => undoer.rollBack(to),
@@ -65,7 +65,10 @@ function wayBackOf(run: string): RollbackPoint {
 
 const RECENT_STEPS = 50
 
-/** Returns the last update, unless it was undone. A rollback that failed before it changed anything can be repeated. */
+/**
+ * Returns the rollback point of the last update, unless it was already rolled back. A rollback that failed before
+ * changing anything can be retried.
+ */
 function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
   const last = state
     .stepsOf(service, RECENT_STEPS, ['rollback', 'update'])

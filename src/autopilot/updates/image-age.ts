@@ -11,7 +11,7 @@ export interface ChangedImage {
 /** The version label of each image that exists on the host, by image ID. */
 export type ImageVersions = ReadonlyMap<string, string | undefined>
 
-/** Describes a change by its versions, or by its image IDs if the versions do not differ. */
+/** Describes an image update by its version labels, or by its image IDs if the labels are missing or equal. */
 export function describeImage({name, newest, old}: ChangedImage, versions: ImageVersions): AvailableUpdate {
   const installed = versions.get(old)
   const available = versions.get(newest)
@@ -21,13 +21,15 @@ export function describeImage({name, newest, old}: ChangedImage, versions: Image
 }
 
 /**
- * Chooses the newest image ID under each name that is old enough, and lists later ones as `waiting`. The sightings of a name are the
- * running ID, followed by the IDs that the registry has offered since, in order.
+ * Applies `min_age` to Docker images: for each image name, chooses the newest ID that is old enough and marks later
+ * ones as `waiting`. The recorded history of a name is the running ID, followed by the IDs that the registry has
+ * offered since.
  */
 export function ageImages(changed: readonly ChangedImage[], versions: ImageVersions, rule: AgeRule): AgedUpdates {
   const histories = changed.map((image) => ({image, offered: offeredSince(image, versions, rule)}))
 
-  // Images that move from the same version to the same version are one release, such as Immich's server and its model service.
+  // Treat images with the same old and new version as one release, such as Immich's server and its machine learning
+  // service.
   const releaseOf = (image: ChangedImage, {version: id}: Sighting): string => {
     const {available, installed} = describeImage({...image, newest: id}, versions)
     return `${installed} ${available}`
@@ -59,10 +61,11 @@ export function ageImages(changed: readonly ChangedImage[], versions: ImageVersi
 function offeredSince({name, newest, old}: ChangedImage, versions: ImageVersions, rule: AgeRule): Sighting[] {
   const history = rule.sightings.filter((sighting) => sighting.name === name && versions.has(sighting.version))
   const running = history.findIndex(({version}) => version === old)
-  // Someone has installed an image that no check has seen, so the recorded ones might be downgrades.
+  // If the running image was never seen by a check, it was installed manually. Drop the older recorded images, which
+  // might be downgrades.
   const later = running < 0 ? history.filter(({version}) => version === newest) : history.slice(running + 1)
   const known = later.findIndex(({version}) => version === newest)
-  // If the tag has moved back, the images after it were withdrawn.
+  // If the registry tag points to an earlier image again, the later images were withdrawn, so drop them.
   return known < 0 ? [...later, {name, version: newest, firstSeen: rule.now}] : later.slice(0, known + 1)
 }
 

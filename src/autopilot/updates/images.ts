@@ -19,15 +19,18 @@ import {parsed, runDocker} from '../programs/docker/containers.js'
 import type {Programs} from '../programs/program.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 
-/** Maximum time to wait for containers to start. Docker itself ends the start after the time set in the image. */
+/**
+ * Maximum time to wait for containers to start. Docker itself ends the `starting` state after the time set in the
+ * image's health check.
+ */
 const START_MS = 900_000
 const POLL_MS = 1000
 
-/** Prints the id of each image, or an empty line if the image does not exist. */
+/** Shell script that prints the ID of each Docker image, or an empty line if the image does not exist. */
 const IDS = `for image; do docker image inspect --format '{{.Id}}' "$image" 2>/dev/null || echo; done`
 /**
- * Pulls images. Its arguments are names and platforms in turn. An image from `docker build` or `docker load` may be in no registry,
- * so its name is printed instead of failing.
+ * Shell script that pulls images, given as pairs of name and platform. An image from `docker build` or `docker load`
+ * may be in no registry, so the script prints its name instead of failing.
  */
 const PULL = `while [ $# -gt 0 ]; do
   if ! docker pull --quiet --platform "$2" "$1" >/dev/null; then
@@ -37,11 +40,14 @@ const PULL = `while [ $# -gt 0 ]; do
   shift 2
 done`
 const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
-/** Deletes images that have no name and are not used by any container. */
+/** Shell script that deletes the given Docker images if they have no tag and no container uses them. */
 const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
-/** Makes the given image IDs the only tags of the repository $1. Removing the last tag of an image deletes it. */
+/**
+ * Shell script that makes the given image IDs the only tags of the repository $1. Removing the last tag of an image
+ * deletes it.
+ */
 const KEEP_ONLY = `repository=$1; shift
 for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
 for tag in $(docker image ls --format '{{.Tag}}' "$repository"); do
@@ -62,14 +68,17 @@ export interface StackDefinition {
 
 /** Containers that are updated together, and the tool that creates them. */
 export interface Stack {
-  /** What to do if an image cannot be pulled. */
+  /** The hint to show if an image cannot be pulled. */
   readonly pullHint: string
-  /** Returns the services. Before a change, fails with `conflict` if new containers would not get the data of the present ones. */
+  /**
+   * Returns the stack's services. Before an update or rollback, fails with `conflict` if recreated containers would
+   * lose the data of the current ones.
+   */
   read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
   /** Returns the existing containers, each with the name of its service. */
   containers(): Promise<Result<readonly Container[], Failure>>
   /**
-   * Replaces the containers that have other images, and starts all of them.
+   * Recreates the containers whose image has changed, and starts all containers.
    * @param images the ID for each image name, which is already tagged with that name
    * @param areNewest true if pulling the images again would do no harm
    */
@@ -85,7 +94,10 @@ export class ImageUpdates implements Updater {
   #changed: readonly ChangedImage[] = []
   /** Start times of the containers at the last `probe`. */
   #starts: string | undefined
-  /** The services that ran before the update. If a new version exits with 0, it has not become a one-shot container. */
+  /**
+   * The Compose services that were running before the update. If a new version of one exits with 0, that is a failure,
+   * not a finished one-shot job.
+   */
   #servers: readonly (string | undefined)[] = []
 
   constructor(
@@ -120,7 +132,8 @@ export class ImageUpdates implements Updater {
     const versions = await this.#versions([...existing.value.values(), ...current])
     if (versions.isErr()) return err(versions.error)
     const {sightings, updates} = ageImages(this.#changed, versions.value, rule)
-    // Without a tag of its own, a waiting image would be deleted as soon as a newer one is pulled.
+    // Tag the images that wait for `min_age`, because an untagged image would be deleted as soon as a newer one is
+    // pulled.
     const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
     const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
     return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
@@ -136,7 +149,8 @@ export class ImageUpdates implements Updater {
     const marks = new Map(containers.value.map(({image, service = ''}) => [this.#mark(service, run), image]))
     const known = await this.#ids([...marks.keys()])
     if (known.isErr()) return err(known.error)
-    // If an interrupted attempt of this run has already marked images, those are from before the update, and must be kept.
+    // Keep any rollback tags from an interrupted attempt of this run, because they point to the images from before the
+    // update.
     const missing = [...marks].filter(([mark]) => !known.value.has(mark))
     return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#wayBack(run))
   }
@@ -151,7 +165,10 @@ export class ImageUpdates implements Updater {
     return updates.map((changed) => ({warnings: [], updates: changed}))
   }
 
-  /** Short, because `probe` itself waits for containers that are still starting. */
+  /**
+   * How long to retry a failing `probe`. This can be short, because `probe` itself waits for containers that are still
+   * starting.
+   */
   readonly patienceMs = 30_000
 
   async probe(): Promise<Result<void, Failure>> {
@@ -171,7 +188,9 @@ export class ImageUpdates implements Updater {
         // A container that crashes repeatedly may be running at each check. Different start times show that it was restarted.
         const isStable = before === undefined || before === this.#starts
         const texts =
-          problems.length === 0 && !isStable ? ['containers were restarted'] : problems.map(({text}) => text)
+          problems.length === 0 && !isStable
+            ? ['containers restarted between two health checks']
+            : problems.map(({text}) => text)
         return texts.length === 0 ? ok(undefined) : err(failure('check-failed', texts.join(', ')))
       }
 
@@ -185,7 +204,7 @@ export class ImageUpdates implements Updater {
     const {services} = project.value
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
     if (kept.isErr()) return err(kept.error)
-    if (kept.value.size === 0) return err(failure('not-found', `no images of run ${run} are kept`))
+    if (kept.value.size === 0) return err(failure('not-found', `the images from before run ${run} no longer exist`))
     const images = services.flatMap(({image, name}): [string, string][] => {
       const id = kept.value.get(this.#mark(name, run))
       return image === undefined || id === undefined ? [] : [[image, id]]
@@ -201,7 +220,7 @@ export class ImageUpdates implements Updater {
     return other === undefined
       ? ok(undefined)
       : err(
-          failure('task-failed', `${other.service} does not run its earlier image`, {
+          failure('task-failed', `${other.service} is not running its previous image after the rollback`, {
             hint: 'Check whether the Compose file names an image by its digest',
           }),
         )
@@ -225,7 +244,10 @@ export class ImageUpdates implements Updater {
     return removed.isErr() ? err(removed.error) : this.#discard([...ids.value.values()])
   }
 
-  /** Returns the image ID for each name. With `only`, other names keep their running image, wherever their tag points. */
+  /**
+   * Returns the image ID to start for each image name. With `only`, unlisted names keep their running image, wherever
+   * their tag points.
+   */
   async #imagesToStart(
     project: StackDefinition,
     only: readonly AvailableUpdate[] | undefined,
@@ -245,8 +267,8 @@ export class ImageUpdates implements Updater {
   }
 
   /**
-   * Pulls the images, and returns the newest id for each name. Pulling works with every registry, but also moves the names to the
-   * new images. They are moved back, so that a manual restart of the project does not update it.
+   * Pulls the images, and returns the newest ID for each name. Pulling works with every registry, but also moves the
+   * tags to the new images. The tags are moved back, so that a manual restart of the project does not update it.
    */
   async #pull(
     {services}: StackDefinition,
@@ -277,7 +299,7 @@ export class ImageUpdates implements Updater {
     return (await this.#discard(marks.flatMap((mark) => before.value.get(mark) ?? []))).map(() => after.value)
   }
 
-  /** Returns which images have changed since `keep`. */
+  /** Returns the images that have changed since the run created its rollback point. */
   async #changes(project: StackDefinition, run: string): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)
@@ -294,13 +316,13 @@ export class ImageUpdates implements Updater {
     return this.#described([...changed.values()])
   }
 
-  /** Adds the versions of images, or their ids if they have none. */
+  /** Converts changed images to updates, described by version label or else by image ID. */
   async #described(changed: readonly ChangedImage[]): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const versions = await this.#versions(changed.flatMap(({newest, old}) => [newest, old]))
     return versions.map((known) => changed.map((image) => describeImage(image, known)))
   }
 
-  /** Gives the images their names, and starts the containers with them. */
+  /** Tags each image ID with its name, and starts the containers with those images. */
   async #start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>> {
     const tagged = await this.#tag([...images].map(([name, id]) => [id, name]))
     if (tagged.isErr()) return err(tagged.error)
@@ -316,7 +338,7 @@ export class ImageUpdates implements Updater {
       .map((images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])))
   }
 
-  /** Returns the ids of those images that exist. */
+  /** Returns the ID of each given Docker image that exists on the host. */
   async #ids(images: readonly string[]): Promise<Result<ReadonlyMap<string, string>, Failure>> {
     return (await this.#script(IDS, images)).map((text) => {
       const lines = text.split('\n')
@@ -355,12 +377,15 @@ export class ImageUpdates implements Updater {
   }
 }
 
-/** Services of a profile are updated only while they run, because `up` would otherwise start them. */
+/**
+ * True if an update includes this Compose service. A service in a profile is included only while it runs, because `up`
+ * would otherwise start it.
+ */
 export function isActive({isOptional, name}: ComposeService, containers: readonly Container[]): boolean {
   return !isOptional || containers.some(({service, status}) => service === name && status === 'running')
 }
 
-/** Names the images for which no registry is asked, so that they do not look up to date. */
+/** Lists the images that were not checked against a registry, so that they do not appear to be up to date. */
 function uncheckedImages(
   {services}: StackDefinition,
   containers: readonly Container[],
@@ -369,9 +394,9 @@ function uncheckedImages(
   return services.flatMap((service): AvailableUpdate[] => {
     const {image, name} = service
     const unchecked = (reason: string): AvailableUpdate[] => [{name: image ?? name, state: 'not checked', reason}]
-    if (image === undefined) return unchecked('its image is built locally or never pulled')
-    if (local.includes(image)) return unchecked('it did not come from a registry, and cannot be pulled')
-    if (image.includes('@')) return unchecked('it is pinned by digest')
+    if (image === undefined) return unchecked('the image is built locally or never pulled')
+    if (local.includes(image)) return unchecked('the image did not come from a registry and cannot be pulled')
+    if (image.includes('@')) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the profile of ${name} is not active`)
   })
 }

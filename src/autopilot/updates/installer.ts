@@ -19,12 +19,15 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Clock} from '../../domain/time/clock.js'
 
-/** Runs a shell script as root where the service is, and returns its output. `args` are $0, $1 and so on. */
+/**
+ * Runs a shell script as root on the service's guest or host, and returns its output. `args` become $0, $1 and so on.
+ */
 export type Execute = (script: string, args?: readonly string[]) => Promise<Result<string, Failure>>
 
 /**
- * Starts a job in the background. Installing packages may interrupt the connection or restart the guest agent, and systemd would
- * then kill all processes that the agent has started. $0: folder, $1: job, $2: name of the job.
+ * Shell script that starts the update job in the background. Installing packages may drop the connection or restart the
+ * guest agent, and systemd would then kill every process that the agent started. $0: job folder, $1: job script, $2:
+ * job name.
  */
 const START = `mkdir -m 700 "$0" 2>/dev/null || exec test -d "$0"
 printf '%s\\n' "$1" >"$0/job"
@@ -42,8 +45,8 @@ done
 exit 1`
 
 /**
- * Prints the exit code of the job, the updates before and after it, and its last messages; `running` if it has not ended; `gone` if
- * it was killed.
+ * Shell script that polls the update job. Prints `running`, `gone` if the job was killed, or else its exit code, the
+ * updates available before and after it, and the end of its log.
  */
 const LOOK = `for look in 1 2; do
   test -e "$0/code" && {
@@ -57,12 +60,14 @@ done
 echo gone`
 
 const POLL_MS = 2000
-/** Maximum length of a line of a script in messages. */
+/** Maximum length of a line of script output that is quoted in an error message. */
 const MAX_LINE = 500
 const SILENCE_MS = 300_000
 const MAX_MS = 3_600_000
 
-/** `dist-upgrade` is used only for nodes. */
+/**
+ * The update settings that `ProgramInstaller` accepts. The strategy `dist-upgrade` is used only for Proxmox VE nodes.
+ */
 type Installed = Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}
 type Script = HelperScriptUpdate | ScriptUpdate
 
@@ -81,7 +86,10 @@ export class ProgramInstaller implements Installer {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** @param isPreview leave the lists of packages on the host as they are */
+  /**
+   * Lists the available updates.
+   * @param isPreview leave the host's package lists unchanged
+   */
   async available(isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {update} = this
     if (!isScript(update)) {
@@ -101,7 +109,8 @@ export class ProgramInstaller implements Installer {
     const allowed = updates.filter((update) => isInstallable(update))
     if (allowed.length === 0 || !updates.some(({state}) => state === 'waiting')) return ok({sightings, updates})
 
-    // Only the package manager knows which of the allowed packages need one that is waiting.
+    // Simulate the upgrade, because only the package manager knows which allowed packages depend on one that is waiting
+    // for `min_age`.
     const packages = PACKAGES[strategy]
     const printed = await this.execute([packages.functions, packages.limit(allowed), 'look'].join('\n'))
     return printed
@@ -115,13 +124,13 @@ export class ProgramInstaller implements Installer {
 
   async apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
     const {update} = this
-    // /run is emptied by a restart, which also ends the job.
+    // Keep the job's files in /run, so that a reboot, which ends the job, also removes them.
     const job = `homelab-${run}-${this.service}`
     const folder = `/run/${job}`
     const before = again ? await this.execute(LOOK, [folder]) : ok('new')
     if (before.isErr()) return err(before.error)
     if (before.value.trim() === 'gone') {
-      if (isScript(update)) return fail('task-failed', 'its script was interrupted')
+      if (isScript(update)) return fail('task-failed', 'the update script was interrupted')
       await this.execute('rm -rf "$0"', [folder])
     }
 
@@ -151,7 +160,10 @@ export class ProgramInstaller implements Installer {
     return update.strategy === 'dist-upgrade' ? 'apt' : update.strategy
   }
 
-  /** The job. It lists the updates right before and after it installs them. */
+  /**
+   * Builds the shell script of the update job. For package managers, it also lists the available updates just before
+   * and after installing.
+   */
   private script(folder: string, only: readonly AvailableUpdate[] | undefined): string {
     const {update} = this
     const into = (file: string): string => `>'${folder}/${file}' 2>&1 </dev/null`
@@ -166,7 +178,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     return job(`${functions}\nlook ${into('found')}\n`, 'install', `simulate ${into('left')}\n`)
   }
 
-  /** Reads what the job has left behind. */
+  /** Parses the exit code, update lists and log of a finished update job. */
   private read(text: string): Result<Applied, Failure> {
     const {strategy} = this.update
     const [lists = '', log = ''] = text.split(/^=== log$/m)
@@ -195,7 +207,10 @@ ${after}mv '${folder}/new' '${folder}/code'`
     return fail('task-failed', `${this.name} failed: ${readProblem(log)}${where}`, {details: known})
   }
 
-  /** Waits for the job. Missing responses are accepted for some minutes, because the update may restart the network or the guest agent. */
+  /**
+   * Waits for the update job to finish. Tolerates a few minutes without a response, because the update may restart the
+   * network or the guest agent.
+   */
   private async end(folder: string): Promise<Result<string, Failure>> {
     const {clock, signal} = this
     const begun = clock.now()
@@ -207,9 +222,9 @@ ${after}mv '${folder}/new' '${folder}/code'`
       if (looked.isOk()) {
         heard = now
         const text = looked.value.trim()
-        if (text === 'gone') return fail('task-failed', `${this.name} was stopped before it had ended`)
+        if (text === 'gone') return fail('task-failed', `${this.name} was killed before it finished`)
         if (text !== 'running') return ok(text)
-        if (now - begun > MAX_MS) return fail('timeout', `${this.name} has not ended within an hour`)
+        if (now - begun > MAX_MS) return fail('timeout', `${this.name} did not finish within an hour`)
       }
 
       await clock.sleep(POLL_MS, signal)

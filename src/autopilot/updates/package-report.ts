@@ -8,8 +8,9 @@ type Manager = PackageManager | 'dist-upgrade'
 type Sections = ReadonlyMap<string, string>
 
 /**
- * Reads all that a package manager says about updates, as printed by `look` in `packages.ts`: what can be installed, what is kept
- * back and why, what was interrupted, and which sources could not be read.
+ * Parses a package manager's update report, as printed by the scripts in `packages.ts`: installable, kept-back and
+ * half-installed packages, and unreachable sources. Fails with `task-failed` if the package manager failed for another
+ * reason.
  */
 export function readPackages(manager: Manager, text: string): Result<readonly AvailableUpdate[], Failure> {
   const sections = sectionsOf(clipped(text))
@@ -17,18 +18,21 @@ export function readPackages(manager: Manager, text: string): Result<readonly Av
   const isExplained = found.some(({state}) => state === 'half-installed' || state === 'out of reach')
   for (const [title, said] of sections) {
     const code = /^== end (\d+)$/m.exec(said)?.[1] ?? '0'
-    // dnf ends with 1 when it is told to install nothing.
+    // dnf exits with 1 when `--assumeno` aborts the upgrade, which is not a failure.
     if (code === '0' || isExplained || /^Operation aborted/m.test(said)) continue
     const last = trimmedLines(said).filter((line) => !line.startsWith('== '))
     const errors = last.filter((line) => /^E(?:RROR|rror)?: /.test(line))
     const problem = (errors.length > 0 ? errors : last.slice(-3)).join('; ')
-    return fail('task-failed', `cannot look for updates: ${problem || `${title} ended with exit code ${code}`}`)
+    return fail('task-failed', `cannot check for updates: ${problem || `${title} ended with exit code ${code}`}`)
   }
 
   return ok(found)
 }
 
-/** Returns why packages could not be installed, in the words of their own scripts where there are any. */
+/**
+ * Extracts from an installation log why packages failed, preferring the messages of the packages' own maintainer
+ * scripts.
+ */
 export function readProblem(log: string): string {
   const lines = clipped(log)
     .split(/[\r\n]+/)
@@ -60,7 +64,7 @@ const READERS: Readonly<Record<Manager, (sections: Sections) => AvailableUpdate[
   apt: readApt,
   'dist-upgrade': readApt,
   dnf: readDnf,
-  // Example: busybox-1.36.1-r2       < 1.36.1-r5
+  // Parses apk lines such as: busybox-1.36.1-r2 < 1.36.1-r5
   apk: (sections) =>
     all(/^(?<name>\S+)-(?<installed>\d\S*-r\d+)\s+<\s+(?<available>\S+)$/gm, sections.get('updates')).map(entry),
 }
@@ -74,13 +78,13 @@ function withSecurity(update: AvailableUpdate, isSecurity: boolean): AvailableUp
 
 function readApt(sections: Sections): AvailableUpdate[] {
   const said = sections.get('updates') ?? ''
-  // Example: Inst libc6 [2.36-9+deb12u8] (2.36-9+deb12u9 Debian:12.9/stable [amd64])
+  // Parses apt lines such as: Inst libc6 [2.36-9+deb12u8] (2.36-9+deb12u9 Debian:12.9/stable [amd64])
   const installable = all(
     /^Inst (?<name>\S+)(?: \[(?<installed>[^\]\s]+)\])? \((?<available>\S+)(?<origins>[^)\n]*)/gm,
     said,
   ).map((fields) => withSecurity(entry(fields), APT_SECURITY.test(fields['origins'] ?? '')))
   const known = new Set(installable.map(({name}) => name))
-  // The letters are what is wanted, the state, and an error: `iF  mariadb-server 1:10.11`.
+  // The dpkg status letters are the desired action, the package state and an error flag: `iF  mariadb-server 1:10.11`.
   const odd = all(
     /^(?<wanted>\w)(?<status>\w)(?<error>[ R]) (?<name>\S+) (?<installed>\S+)$/gm,
     sections.get('packages'),
@@ -114,13 +118,13 @@ function readApt(sections: Sections): AvailableUpdate[] {
   return [...installable, ...broken, ...left, ...unreadSources(sections.get('lists') ?? '')]
 }
 
-/** Returns the names in a list of apt-get: `The following packages have been kept back:`. */
+/** Returns the package names under an apt-get heading such as `The following packages have been kept back:`. */
 function listed(said: string, title: string): string[] {
   const [, names = ''] = new RegExp(`^The following ${title}.*:\\n((?: .*\\n)*)`, 'm').exec(said) ?? []
   return names.split(/\s+/).filter(Boolean)
 }
 
-/** Reads the result of trying to install a package that was kept back. */
+/** Explains why apt kept a package back, from the output of a simulated installation. */
 function whyKept(name: string, said = ''): string | undefined {
   const removed = all(/^Remv (?<name>\S+)/gm, said).map((one) => one['name'])
   if (removed.length > 0) return `${removed.join(', ')} would be removed`
@@ -137,8 +141,8 @@ function unmet(said: string): ReadonlyMap<string, string> {
 }
 
 /**
- * Returns the sources that `apt-get update` could not read. It may succeed all the same, and names only some of them in its last
- * lines.
+ * Returns the package sources that `apt-get update` could not read. The command may still exit with 0, and its summary
+ * names only some of them.
  */
 function unreadSources(said: string): AvailableUpdate[] {
   const problems = [
@@ -153,7 +157,7 @@ function unreadSources(said: string): AvailableUpdate[] {
     if (!sources.has(name)) sources.set(name, plain(reason))
   }
 
-  // Without any source, apt-get has nothing to complain about.
+  // apt-get reports no error if no package source is enabled, so detect that case here.
   if (/^Reading package lists\.\.\.\n== end 0$/m.test(said) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(said))
     return [{name: 'package sources', state: 'out of reach', reason: 'none is enabled'}]
   if (sources.size === 0 && said.includes('W: Some index files failed'))
@@ -168,7 +172,7 @@ function plain(reason: string): string {
     .replace(/[\s:.]+$/, '')
 }
 
-/** As for apt. */
+/** Maximum number of kept-back dnf packages for which a reason is given. The apt script has the same limit. */
 const MAX_EXPLAINED = 20
 
 /** A row of `dnf check-update`. */
@@ -183,7 +187,7 @@ function readDnf(sections: Sections): AvailableUpdate[] {
     const about = problems.find((text) => text.includes(` candidate for package ${name}-`))
     return about && /^ +- (.*)$/m.exec(about)?.[1]
   }
-  // The second row of dnf 5 has the old version. Older releases of dnf break long rows.
+  // dnf 5 prints the old version in a second row. Older releases of dnf wrap long rows.
   const row =
     /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>\d\S*)\s+\S+\s+[\d.]+ +\w+$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm
   const skipped = said.search(/^Skipping packages/m)
@@ -220,7 +224,7 @@ function all(pattern: RegExp, text = ''): Readonly<Record<string, string | undef
   return [...text.matchAll(pattern)].map(({groups = {}}) => groups)
 }
 
-/** Shortens endless lines, which a hostile guest may print to keep this program busy. */
+/** Truncates very long lines, which a hostile guest could print to make parsing slow. */
 function clipped(text: string): string {
   return text.replace(/^(.{1000}).+$/gm, '$1')
 }

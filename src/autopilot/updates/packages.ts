@@ -4,29 +4,36 @@ import type {AvailableUpdate, PackageManager} from '../settings/update.js'
 /** Scripts for a package manager. They are run by `sh` as root. */
 export interface Packages {
   /**
-   * Defines `look`, which prints what `package-report.ts` reads, and `install`, which completes interrupted installations, then
-   * installs the updates. It asks no questions, and keeps configuration files that were changed by a user.
+   * Shell code that defines two functions. `look` prints the report that `package-report.ts` parses. `install`
+   * completes interrupted installations and installs the updates without prompting, keeping configuration files that
+   * the user changed.
    */
   readonly functions: string
-  /** Returns a script that follows `functions`, and makes `look` and `install` ignore all versions except these. */
+  /** Returns shell code to append to `functions` that restricts checking and installing to the allowed versions. */
   limit(allowed: readonly AvailableUpdate[]): string
-  /** Succeeds if the system has to be restarted. */
+  /** Shell command that exits with 0 if the system needs a reboot. */
   readonly needsRestart: string
-  /** Where the package manager keeps its messages. */
+  /** Path of the package manager's log file. */
   readonly log?: string
 }
 
-/** Names and versions come from the guest, and must not be read as patterns or options. */
+/**
+ * Matches safe package names and versions. They come from the guest, and must not be interpreted as patterns or
+ * options.
+ */
 const PLAIN_WORD = /^\w[\w.+:~^-]*$/
 
-/** A half-installed package is repaired with its installed version. */
+/** Returns the package versions to allow. A half-installed package is repaired at its installed version. */
 function versionsOf(updates: readonly AvailableUpdate[]): {readonly name: string; readonly version: string}[] {
   return updates
     .map(({available, installed, name}) => ({name, version: available ?? installed ?? ''}))
     .filter(({name, version}) => PLAIN_WORD.test(name) && PLAIN_WORD.test(version))
 }
 
-/** Pins make apt itself keep back whatever needs a version that is not allowed. The first pin that matches a version wins. */
+/**
+ * Restricts apt to the allowed versions with pins, so that apt itself keeps back packages that need any other version.
+ * The first matching pin wins.
+ */
 function aptLimit(allowed: readonly AvailableUpdate[]): string {
   const words = versionsOf(allowed).flatMap(({name, version}) => [name, version, '990'])
   return `pins=$(mktemp) || exit
@@ -37,7 +44,7 @@ look() { simulate; }`
 }
 
 function dnfLimit(allowed: readonly AvailableUpdate[]): string {
-  // An empty list would allow everything.
+  // dnf treats an empty `includepkgs` as allowing everything, so use a placeholder name instead.
   const names = versionsOf(allowed).map(({name, version}) => `${name}-${version}`)
   const only = `--setopt=*.includepkgs=${names.join(',') || 'homelab-nothing'}`
   return `limited() { dnf ${shellLine([only])} --setopt=best=False "$@"; }
@@ -102,7 +109,10 @@ install() {
   log: '/var/log/apt/term.log',
 })
 
-/** Defines `options` for apt-get so that it reads the package sources into a folder of its own, and changes nothing. */
+/**
+ * Shell code that makes apt-get download package lists into a temporary folder, so that a preview changes nothing on
+ * the host.
+ */
 export const APT_PREVIEW = `lists=$(mktemp -d /var/tmp/homelab-XXXXXX) || exit
 trap 'rm -rf "$lists"' EXIT
 eval "$(apt-config shell known Dir::State::lists/d)"
@@ -111,10 +121,10 @@ test -z "$known" || cp -a "$known/." "$lists"
 options="-o Dir::State::lists=$lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache="`
 
 export const PACKAGES: Readonly<Record<PackageManager | 'dist-upgrade', Packages>> = {
-  // Nothing is removed, also not to repair dependencies.
+  // An apt update never removes packages, not even to repair dependencies.
   apt: apt('--no-remove --with-new-pkgs upgrade', 'test -e /run/reboot-required'),
-  // For nodes of Proxmox VE, where new packages may replace old ones. A restart is also needed if the running kernel is not the
-  // one that starts next, which is the pinned or the newest one.
+  // Proxmox VE nodes need `dist-upgrade`, because new packages may replace old ones. A node also needs a reboot if it
+  // is not running the kernel that boots next (the pinned or the newest one).
   'dist-upgrade': apt(
     'dist-upgrade',
     `test -e /run/reboot-required && exit
@@ -123,7 +133,7 @@ test -n "$next" || next=$(ls /boot | sed -n 's/^vmlinuz-//p' | sort -V | tail -n
 test -n "$next" && test "$next" != "$(uname -r)"`,
   ),
   dnf: {
-    // The second list also has packages that are locked or excluded.
+    // The `all` section of the dnf report also lists packages that are version-locked or excluded.
     functions: `export LC_ALL=C
 look() {
   echo '== updates'
@@ -148,7 +158,8 @@ install() { dnf -q -y upgrade; }`,
 }
 simulate() { look; }
 install() { apk -q --wait 600 upgrade; }`,
-    // apk has no option for that. All updates wait for the newest, and the index is not refreshed before they are installed.
+    // apk cannot be limited to certain versions. Instead, all updates wait for the newest, and the index is not
+    // refreshed before installing.
     limit: () => `look() {
   echo '== updates'
   apk version -l '<' 2>&1

@@ -17,7 +17,7 @@ export function pluginInstaller(plugin: Plugin, service: string, programs: Progr
       again
         ? fail('task-failed', `plugin ${plugin.name} was interrupted`)
         : (await run('update')).map(({warnings = []}) => ({warnings})),
-    // Nothing to check here, because the health checks of the service follow.
+    // A plugin update needs no readiness probe, because the service's health checks run next.
     probe: async () => ok(undefined),
   }
 }

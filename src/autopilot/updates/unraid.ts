@@ -24,11 +24,12 @@ function templateStack(name: string, server: Server): Stack {
   return {
     pullHint: 'Check the network, docker login, and the free space in the Docker image of Unraid',
 
-    // An interrupted update may have left no container, so the template says what the service is.
+    // Read the service from its Unraid template, because an interrupted update may have left no container.
     read: async (change) =>
       safeTry(async function* () {
         const {image} = yield* findTemplate(server, name)
-        // What a failed version has written to an anonymous volume must not prevent its rollback.
+        // Check for data loss only before an update: data that a failed version wrote to an anonymous volume must not
+        // block its rollback.
         if (change === 'update') yield* checkRecreatable(server, name)
         return ok({services: [{name, image, isJob: false, isOptional: false, binds: [], volumes: []}]})
       }),

@@ -325,8 +325,8 @@ describe('copies in other places', () => {
     ]
     configure({storage: 'nas', copies}, {name: 'dns', type: 'lxc'})
     const refusals = [
-      'same is where the backups of dns are, so it has no copies',
-      'third is where the copies in second of dns are, so it has no copies',
+      'cannot copy dns to same: that destination already holds its backups',
+      'cannot copy dns to third: that destination already holds its copies in second',
     ]
     expect(failures(await run('validate', '--online'))).to.deep.equal(refusals)
     expect((await run('backup', 'run')).result.results[0].copies).to.deep.equal(['second'])

@@ -16,7 +16,7 @@ describe('autopilot upgrade-nodes', () => {
     expect(stopped.exitCode, JSON.stringify(stopped.result)).to.equal(12)
     expect(lab.counts()).to.deep.equal({pve1: [0, 0], pve2: [1, 1], pve3: [1, 1]})
     const {hint, message} = stopped.result.results[1].error
-    expect(message).to.match(/^the upgrade of pve3 stopped: waited 20m.* for pve3 to come back/)
+    expect(message).to.match(/^the upgrade of pve3 stopped: timed out after 20m.* waiting for pve3 to come back/)
     expect(hint).to.contain(
       `homelab proxmox node wake pve3. To continue: homelab autopilot resume ${stopped.result.run}`,
     )
@@ -69,7 +69,7 @@ dpkg: error processing package pve-manager (--configure):
     expect(lab.guests()).to.deep.equal(before)
     const {phases} = (await lab.run('runs', result.run)).result[0]
     expect(phases.map(({text}: {text: string}) => text)).to.include.members([
-      ...['look for updates', 'move its guests away', 'install updates', 'installed 1 update', 'restart'],
+      ...['check for updates', 'migrate guests to other nodes', 'install updates', 'installed 1 update', 'restart'],
     ])
   })
 
@@ -93,7 +93,7 @@ dpkg: error processing package pve-manager (--configure):
       const {exitCode, result} = await lab.run('upgrade-nodes', 'pve2', '--without-backups', ...words)
       const error = result.error ?? result.results[0].error
       expect([exitCode, error.message]).to.deep.equal([
-        ...[8, `cannot look for all updates: cannot read ${source}: 401 Unauthorized`],
+        ...[8, `cannot check for all updates: cannot read ${source}: 401 Unauthorized`],
       ])
       expect(error.hint).to.contain('homelab proxmox api put /nodes/pve2/apt/repositories -d handle=no-subscription')
     }
@@ -131,7 +131,7 @@ dpkg: error processing package pve-manager (--configure):
     expect(stderr.split('\n')).to.include.members([
       'pve2: install updates',
       'pve2: restart',
-      'pve2: move its guests back',
+      'pve2: migrate guests back',
     ])
     const table = (await lab.start('runs', JSON.parse(stdout).run, '-o', 'table')).stdout.split('\n')
     expect(table[1]).to.match(/^node pve2 +ok /)

@@ -193,12 +193,12 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
   it('needs Docker and Compose', async () => {
     const without = new Programs({PATH: at('bin')})
     stubs({sh: 'exec /bin/sh "$@"'})
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Docker is not installed on this computer')
+    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Docker is not installed on this machine')
     stubs({docker: '[ "$1" = ps ]'})
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Compose is not installed on this computer')
+    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Compose is not installed on this machine')
     fs.rmdirSync(at('project/inside'))
     fs.rmdirSync(at('project'))
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal(`${at('project')} not found on this computer`)
+    expect((await paths(without))._unsafeUnwrapErr().message).to.equal(`${at('project')} not found on this machine`)
   })
 
   const project = (hooks: Partial<ServiceSettings>): ServiceSettings =>

@@ -78,12 +78,14 @@ describe('estimate of storage', () => {
       recommend({files: use(files * GIB), restic: use(restic * GIB)}, {path: '/mnt/backups', bytes: bytes * GIB})
     expect(choose(10, 2, 100)).to.deep.equal({
       files: 'restic',
-      text: 'Use restic for files: it needs 2 GiB instead of 10 GiB; /mnt/backups has room for 100 GiB.',
+      text: 'Use restic for files: it needs 2 GiB instead of 10 GiB; /mnt/backups has 100 GiB available.',
     })
     expect(choose(10, 9, 100)?.files).to.equal('files')
     expect(choose(10, 9, 10)?.files).to.equal('files')
     expect(choose(10, 9, 9.5)?.files).to.equal('restic')
-    expect(choose(10, 9, 5)?.text).to.match(/^Keep fewer backups .* need 9 GiB, but \/mnt\/backups has room for 5 GiB/)
+    expect(choose(10, 9, 5)?.text).to.match(
+      /^Keep fewer backups .* need 9 GiB, but \/mnt\/backups has only 5 GiB available/,
+    )
     expect(recommend({vzdump: use(10), pbs: use(2)})?.guests).to.equal('pbs')
     expect(recommend({})).to.equal(undefined)
     const both = {files: use(10), restic: use(2), vzdump: use(10), pbs: use(2)}
@@ -128,6 +130,6 @@ describe('the room for backups of guests', () => {
     expect(local).to.include({node: 'a', missingBytes: 5 * GIB})
     expect(other).to.deep.include({node: 'b'}).and.not.to.have.property('missingBytes')
     expect(server).to.deep.equal({storage: 'pbs', neededBytes: 2 * GIB, availableBytes: 3 * GIB})
-    expect(lackText(local!)).to.contain('local on a').and.to.contain('5 GiB are missing')
+    expect(lackText(local!)).to.contain('local on a').and.to.contain('(5 GiB short)')
   })
 })

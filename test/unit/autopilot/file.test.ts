@@ -54,7 +54,7 @@ describe('the autopilot file', () => {
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
-      '1:10 global.backup: is also at the top level (keep one of the two)',
+      '1:10 global.backup: is also set at the top level (keep one of the two)',
     ])
   })
 
@@ -63,9 +63,9 @@ describe('the autopilot file', () => {
     expect((await backupOf('root: /a, repository: /b')).backup.backend).to.equal('restic')
     const keys = 'root: /a, backend: files, repository: /b, repository_password_env: X, retention_days: 3'
     expect((await backupOf(`${keys}, retention: {keep_last: 1}`)).warnings).to.deep.equal([
-      'backup.repository has no effect: it needs backend: restic',
-      'backup.repository_password_env has no effect: it needs backend: restic',
-      'backup.retention_days has no effect: retention says what is kept',
+      'backup.repository has no effect: it requires backend: restic',
+      'backup.repository_password_env has no effect: it requires backend: restic',
+      'backup.retention_days has no effect: backup.retention overrides it',
     ])
   })
 
@@ -79,7 +79,7 @@ describe('the autopilot file', () => {
     const settings = (await load(`backup: {root: /b}\nservices: [${services.join(', ')}]`))._unsafeUnwrap()
     expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
     expect(settings.warnings).to.deep.equal([
-      'the dns check in restore_testing of a has no effect: the files are only compared',
+      'the dns check in restore_testing of a has no effect: a restore test of files only compares their contents',
       'the dns check in restore_testing of b has no effect: it cannot run inside a guest without a network',
     ])
   })
@@ -89,7 +89,7 @@ describe('the autopilot file', () => {
     fs.mkdirSync(cwd)
     fs.symlinkSync('/dev/zero', path.join(cwd, 'homelab-autopilot.yaml'))
     const failed = (await loadAutopilot(environment(cwd), {file: undefined, ...OPTIONS}))._unsafeUnwrapErr()
-    expect(failed.message).to.equal('no autopilot file found')
+    expect(failed.message).to.equal('no autopilot config file found')
   })
 
   it('takes more services from services.d', async () => {
@@ -117,17 +117,17 @@ describe('the autopilot file', () => {
     const text = `backup: {copies: [${copies.join(', ')}]}\nservices: ${services}`
     const failed = (await load(text))._unsafeUnwrapErr()
     expect((failed.details!['problems'] as Problem[]).map(({message}) => message)).to.deep.equal([
-      'there are two places named usb',
-      'there are two places named backup',
-      'backup is for copies of photo, which is no service',
-      'nas is for copies of docs, but its storage takes only guests',
-      'friend has no root, repository or storage',
+      'there are two destinations named usb',
+      'there are two destinations named backup',
+      'the destination backup lists photo, which is not a service',
+      'the destination nas lists docs, but a Proxmox storage can only hold guest backups',
+      'the destination friend has no root, repository or storage',
     ])
     // A guest may have been deleted since.
     await load('guests: all\nbackup: {copies: [{name: usb, root: /a, services: [db]}]}')
     const file = path.join(folder, 'homelab-autopilot.yaml')
     const {warnings} = (await loadAutopilot(environment(), {file, ...OPTIONS, guests: []}))._unsafeUnwrap()
-    expect(warnings).to.include('usb is for copies of db, which is no service')
+    expect(warnings).to.include('the destination usb lists db, which is not a service')
   })
 
   it('watches the cluster if one of its guests is a service', async () => {
@@ -185,8 +185,8 @@ services:
       '1:69 monitoring.maintenance[0].duration: is not valid (use a duration, e.g. 2h)',
       '3:42 services[0].health_checks[0].type: is not valid (use http, tcp, dns, ping, push, command, systemd, docker, unraid or plugin)',
       '3:67 services[0].health_checks[1].url: is not valid (use e.g. https://cloud.lan)',
-      '3:84 services[0].health_checks[2].command: is missing (add a command that succeeds if all is well)',
-      '4:69 services[1].health_checks[0].script: is a second command (keep one of them)',
+      '3:84 services[0].health_checks[2].command: is missing (add a command that exits with 0 when the service is healthy)',
+      '4:69 services[1].health_checks[0].script: cannot be used with command (keep either command or script)',
     ])
     const services = 'services: [{name: a, type: vm, depends_on: b}, {name: b, type: vm, depends_on: [a, c]}]'
     const {details} = (await load(services))._unsafeUnwrapErr()
@@ -205,9 +205,10 @@ services:
       - restore: [one, two, none]`
     const services = {'one.yaml': 'name: one\ntype: vm', 'two.yaml': 'name: two\ntype: vm\nbackup: false'}
     const found = [
-      '4:5 drills[1].name: is that of another drill (rename one of them)',
+      '4:5 drills[1].name: is already used by another drill (rename one of them)',
       ...['two', 'none'].map(
-        (name) => `7:9 drills[1].steps[1]: ${name} is not a service with backups (correct its name, or back it up)`,
+        (name) =>
+          `7:9 drills[1].steps[1]: ${name} is not a service with backups (correct the service name, or enable backups for the service)`,
       ),
     ]
     expect(await problems(drills, services)).to.deep.equal(found)
@@ -230,7 +231,7 @@ services:
   - {name: b, type: vm, vmid: 200}
   - {name: c, type: vm, vmid: 200, ${update}}`
     expect(await problems(text)).to.deep.equal([
-      '4:36 services[2].update: is a second one for VMID 200, which a has (keep one of them)',
+      '4:36 services[2].update: conflicts with the service a, which also updates VMID 200 (remove update from one of the two services)',
     ])
   })
 
@@ -240,10 +241,10 @@ services:
   - {name: b, type: vm, compose: /srv/b, pre: 'true', update: {strategy: compose}}`
     expect(await problems(text)).to.deep.equal([
       '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
-      '2:29 services[0].backup_paths: cannot be used with type: docker (add a second service of type generic; bind mounts and volumes are found)',
+      '2:29 services[0].backup_paths: cannot be used with type: docker (add a second service of type generic; bind mounts and volumes are backed up automatically)',
       '3:25 services[1].compose: cannot be used with type: vm (remove it, or use type: docker)',
       '3:42 services[1].pre: cannot be used with type: vm (add a second service of type generic)',
-      '3:64 services[1].update.strategy: compose needs a Compose project (use type: docker with the folder of the project)',
+      '3:64 services[1].update.strategy: compose needs a Compose project (use type: docker with the folder of the Compose project)',
     ])
     const {monitoring, services} = (
       await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]')
@@ -308,7 +309,7 @@ services:
   - {name: c, type: plugin, plugin: ../c}`
     expect(await problems(wrong)).to.deep.equal([
       '2:5 services[0].plugin: is missing (add the name of a program in plugins.d)',
-      '2:29 services[0].backup_paths: cannot be used with type: plugin (put it into options, for the plugin)',
+      '2:29 services[0].backup_paths: cannot be used with type: plugin (pass the setting to the plugin under options)',
       '3:25 services[1].options: cannot be used with type: vm (remove it, or use type: plugin or type: plugin-guest)',
       '3:38 services[1].update.plugin: is missing (add the name of a program in plugins.d)',
       '3:82 services[1].health_checks[0].plugin: is missing (add the name of a program in plugins.d)',
@@ -343,7 +344,7 @@ services:
   - {name: wiki, type: generic, backup: false, domain: nas}`),
     ).to.deep.equal([
       '2:32 services[0].exclude: cannot be used with type: libvirt (add a second service of type generic)',
-      '2:46 services[0].update.host: is missing (add the address of the VM for SSH, e.g. root@nas)',
+      '2:46 services[0].update.host: is missing (add the SSH address of the VM, e.g. root@nas)',
       '3:48 services[1].domain: cannot be used with type: generic (remove it, or use type: libvirt)',
     ])
   })

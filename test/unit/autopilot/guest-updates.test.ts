@@ -77,9 +77,12 @@ describe('snapshots before updates', () => {
     const {broken, updates} = setUp()
     broken.set('create', failure('refused', 'full', {hint: 'Free up space'}))
     const failed = (await updates.keep(RUN))._unsafeUnwrapErr()
-    expect(failed).to.include({message: 'no snapshot, so shop was not updated: full', hint: 'Free up space'})
+    expect(failed).to.include({
+      message: 'shop was not updated, because its snapshot failed: full',
+      hint: 'Free up space',
+    })
     broken.set('create', failure('refused', 'no', {hint: 'Use LVM', details: {reason: 'storage-feature'}}))
-    expect((await updates.keep(RUN))._unsafeUnwrapErr().hint).to.contain('Use LVM. Or update without a way back')
+    expect((await updates.keep(RUN))._unsafeUnwrapErr().hint).to.contain('Use LVM. To update without a rollback point')
   })
 
   it('are found again, the newest first, and nothing else is taken for one', async () => {

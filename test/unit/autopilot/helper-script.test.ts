@@ -22,7 +22,7 @@ describe('the helper-script strategy', () => {
     ['0', '', 'could not download its script'],
     ['0', 'curl: (22) The requested URL returned error: 404', 'could not download its script: curl: (22)'],
     ['0', '  ✖️  No App Installation Found!', 'reported an error'],
-    ['75', 'banner', 'this update needs answers'],
+    ['75', 'banner', 'this update needs interactive input'],
     ['113', 'banner', 'less memory'],
     ['1', 'npm failed', 'exit code 1: npm failed'],
   ] as const) {

@@ -73,7 +73,7 @@ describe('installing updates', () => {
       {end: `task-failed: /opt/update failed with exit code 1: ${'a'.repeat(500)}; b`},
     ],
     ['needs no messages', {looks: ['1']}, {end: 'task-failed: /opt/update failed with exit code 1'}],
-    ['ends when its job does', {looks: ['gone']}, {end: 'task-failed: /opt/update was stopped before it had ended'}],
+    ['ends when its job does', {looks: ['gone']}, {end: 'task-failed: /opt/update was killed before it finished'}],
     ['ends when it cannot start', {start: silent}, {did: STARTED, end: 'unreachable: no answer'}],
     ['bears five minutes without an answer', {looks: [...Array(151).fill(silent), '0']}, {end: 'ok', seconds: 302}],
     ['bears no more than that', {looks: [silent]}, {end: 'unreachable: no answer', seconds: 302}],
@@ -85,7 +85,7 @@ describe('installing updates', () => {
     [
       'ends after an hour',
       {looks: ['running']},
-      {end: 'timeout: /opt/update has not ended within an hour', seconds: 3602},
+      {end: 'timeout: /opt/update did not finish within an hour', seconds: 3602},
     ],
     ['ends when it is told to', {signal: AbortSignal.abort()}, {end: 'interrupted: interrupted'}],
     ['does not repeat what runs', {kept: 'running'}, {did: 'tidy', end: 'ok'}],
@@ -94,7 +94,7 @@ describe('installing updates', () => {
     [
       'does not repeat a script that was interrupted',
       {kept: 'gone'},
-      {did: '', end: 'task-failed: its script was interrupted'},
+      {did: '', end: 'task-failed: the update script was interrupted'},
     ],
     ['repeats packages', {kept: 'gone', update: apt}, {end: 'ok'}],
     ['says whether packages need a restart', {update: apt, restart: true}, {end: 'restart'}],

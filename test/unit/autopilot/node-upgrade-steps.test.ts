@@ -100,14 +100,14 @@ describe('an upgrade of a node', () => {
     ])
     expect(phases).to.deep.equal([
       ...[
-        'look for updates',
-        'move its guests away',
+        'check for updates',
+        'migrate guests to other nodes',
         'drained',
         'install updates',
         'installed 1 update',
         'restart',
       ].map((text) => `pve1: ${text}`),
-      'pve1: move its guests back',
+      'pve1: migrate guests back',
     ])
     expect(reported).to.deep.equal(['update_success: 1 update: libc6 2.0; restarted'])
   })
@@ -130,7 +130,7 @@ describe('an upgrade of a node', () => {
     node.tasks = ['vzdump 100']
     const busy = await upgrade()
     expect(busy).to.include({kind: 'refused'})
-    expect(busy).to.have.property('message').that.contains('waited 4h for tasks on pve1: vzdump 100')
+    expect(busy).to.have.property('message').that.contains('timed out after 4h waiting for tasks on pve1: vzdump 100')
     expect(busy)
       .to.have.property('hint')
       .that.matches(/^Nothing was changed on the node. To continue: /)
@@ -140,7 +140,7 @@ describe('an upgrade of a node', () => {
     const silent = await upgrade()
     expect(silent)
       .to.have.property('message')
-      .that.matches(/waited 20m for pve1 to answer over SSH: no route$/)
+      .that.matches(/timed out after 20m waiting for pve1 to answer over SSH: no route$/)
     expect(silent).to.have.property('hint').that.contains('. Look at its cable. ')
     expect(clock.now() - begun).to.equal(20 * MINUTE)
   })

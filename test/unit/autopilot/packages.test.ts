@@ -132,7 +132,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
       ['apk', '== updates\nERROR: Unable to lock database\n== end 99', 'ERROR: Unable to lock database'],
       ['apk', '== updates\n== end 1', 'updates ended with exit code 1'],
     ] as const)
-      expect(readPackages(manager, text)._unsafeUnwrapErr().message).to.equal(`cannot look for updates: ${problem}`)
+      expect(readPackages(manager, text)._unsafeUnwrapErr().message).to.equal(`cannot check for updates: ${problem}`)
     expect(read('dnf', '== updates\nNothing to do.\n== end 0')).to.deep.equal([])
   })
 })

@@ -34,7 +34,7 @@ const MISTAKES: Readonly<Record<string, readonly [script: string, message: strin
   'complains without end': ['yes >&2', 'printed more than 1 MiB'],
   'needs a program that is not installed': [
     '#!/no/such/program',
-    'cannot be started: the program in its first line is not installed',
+    'cannot be started: the interpreter in its #! line is not installed',
   ],
 }
 

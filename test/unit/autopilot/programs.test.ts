@@ -146,6 +146,6 @@ describe('the list of an archive', () => {
         () => 'none',
         ({message}: Error) => message,
       )
-      expect(problem).to.equal('its end is missing')
+      expect(problem).to.equal('the end of the archive is missing')
     })
 })

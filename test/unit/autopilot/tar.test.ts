@@ -110,7 +110,7 @@ describe('tar streams', () => {
     fs.writeFileSync(at('zeros'), Buffer.alloc(2048))
     const archive = tar('--format=ustar', 'zeros', 'data/a.txt')
     for (const bytes of [100, 2048, 2560, 3584, 4096])
-      expect(await problemOf(archive.subarray(0, bytes))).to.equal('its end is missing')
+      expect(await problemOf(archive.subarray(0, bytes))).to.equal('the end of the archive is missing')
     expect(await problemOf(archive)).to.equal('none')
   })
 

@@ -227,6 +227,6 @@ describe('the templates of Unraid', () => {
   it('the update strategy unraid needs a container', () => {
     const service = {name: 'web', type: 'docker', update: {strategy: 'unraid'}}
     expect(checkService({...service, container: 'web'})).to.deep.equal([])
-    expect(checkService({...service, compose: '/srv/web'})[0]?.message).to.equal('unraid needs a container')
+    expect(checkService({...service, compose: '/srv/web'})[0]?.message).to.equal('unraid needs a Docker container')
   })
 })

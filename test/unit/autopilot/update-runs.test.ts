@@ -193,7 +193,7 @@ describe('update runs', () => {
       configure({...aged, strategy: 'helper-script'})
       await update()
       lab.clock.advance(4 * DAY_MS)
-      expect((await update()).text).to.contain('its age is unknown')
+      expect((await update()).text).to.contain('the age of the update is unknown')
       expect(app.version).to.equal(1)
     })
   })

@@ -117,13 +117,7 @@ describe('updates', () => {
     shop.bad.add(2)
     await new UpdateRuns(autopilot).start([service], {...OPTIONS, onPhase: (text) => void phases.push(text)})
     expect(phases.map((text) => text.replace('shop: ', ''))).to.deep.equal([
-      ...[
-        'look for updates',
-        'keep the present state',
-        'install 1 update',
-        'check whether it works',
-        'undo the update',
-      ],
+      ...['check for updates', 'create a rollback point', 'install 1 update', 'run health checks', 'undo the update'],
     ])
   })
 
@@ -219,7 +213,7 @@ describe('updates', () => {
     it('may be missing if a package source cannot be read', async () => {
       const away = {name: 'http://deb.example.org', state: 'out of reach', reason: 'Connection refused'} as const
       find(away)
-      const text = 'cannot look for all updates: cannot read http://deb.example.org: Connection refused'
+      const text = 'cannot check for all updates: cannot read http://deb.example.org: Connection refused'
       expect(await start()).to.equal(`unreachable: ${text}`)
       expect((await new UpdateRuns(autopilot).check(service))._unsafeUnwrapErr().message).to.equal(text)
       find({...away, name: 'https://enterprise.proxmox.com/debian/pve', reason: '401 Unauthorized'})
@@ -254,7 +248,10 @@ describe('updates', () => {
   it('leave what worked if installing failed, and say how to undo it', async () => {
     shop.apply = async () => err(failure('task-failed', 'disk full')) as never
     const [first] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
-    expect(first).to.have.nested.property('error.message', 'the update of shop failed, but it still works: disk full')
+    expect(first).to.have.nested.property(
+      'error.message',
+      'the update of shop failed, but the service still works: disk full',
+    )
     expect(first).to.have.nested.property('error.hint').that.contains('homelab autopilot rollback shop')
     shop.keep = async () => ok(undefined) as never
     clock.advance(1000)
@@ -274,7 +271,7 @@ describe('updates', () => {
     expect(updatesText(many.slice(1))).to.equal('10 updates: p1, p2, p3, p4, p5, p6, p7, p8, p9, p10')
     const [back] = (await new RollbackRuns(autopilot).start([service], OPTIONS)).results
     expect(back).to.have.nested.property('value.time', '2026-01-02T03:04:05.000Z')
-    expect(texts[1]).to.equal('back to its state of 2 Jan, 03:04 UTC')
+    expect(texts[1]).to.equal('rolled back to the state of 2 Jan, 03:04 UTC')
     shop.kept = []
     clock.advance(1000)
     expect((await new RollbackRuns(autopilot).start([service], OPTIONS)).results[0]).to.have.nested.property(

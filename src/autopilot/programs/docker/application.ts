@@ -17,15 +17,21 @@ export interface DockerService {
 /** A Compose project, or a container that was started with `docker run`. */
 export interface Application {
   readonly host?: RemoteHost | undefined
-  /** Absent for `docker run`, and if the Compose files are gone. */
+  /** The Compose project. Absent for a `docker run` container, and if the Compose files are gone. */
   readonly project?: ComposeProject
   /** Set instead of `project` if Compose cannot read the files. */
   readonly unreadable?: {readonly invocation: ComposeInvocation; readonly failure: Failure}
-  /** Includes stopped containers and siblings, but not those of `docker compose run`. */
+  /**
+   * The application's containers, including stopped ones and siblings (containers that carry the project's label but
+   * were not created by Compose). Excludes those of `docker compose run`.
+   */
   readonly containers: readonly Container[]
 }
 
-/** The files are gone, Compose is not installed, or it rejects the files, e.g. for a variable that only a shell had set. */
+/**
+ * Failure kinds that mean the Compose files cannot be read: they are gone, Compose is not installed, or Compose rejects
+ * them (for example over an unset variable).
+ */
 const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
 
 export interface Volume {
@@ -33,16 +39,20 @@ export interface Volume {
   readonly driver: string
   /** Where Docker mounts the volume on the host. */
   readonly mountpoint: string
-  /** Where its files are read: the `device` of a volume that is a bind mount, otherwise `mountpoint`. */
+  /**
+   * The host path from which the volume's files are read: the `device` of a bind-mounted volume, otherwise
+   * `mountpoint`.
+   */
   readonly path: string
-  /** Driver options. Those of network shares may contain a password. */
+  /** The volume's driver options. Those of network shares may contain a password. */
   readonly options: Readonly<Record<string, string>>
   readonly labels: Readonly<Record<string, string>>
 }
 
 /**
- * Reads a Docker service as it runs. If Compose cannot read the files of a project, its containers still describe it. Fails with
- * `not-found` if there are neither files nor containers, and with `config-invalid` if several projects share the folder.
+ * Reads the current state of a Docker service. If Compose cannot read a project's files, its containers are used
+ * instead. Fails with `not-found` if there are neither files nor containers, and with `config-invalid` if several
+ * projects share the folder.
  */
 export async function readApplication(
   {compose, container, host, project}: DockerService,
@@ -82,13 +92,17 @@ const volumesSchema = z.array(
   }),
 )
 
-/** Returns the existing volumes that the Compose files name or the containers mount, including anonymous ones. */
+/**
+ * Returns the existing volumes that the Compose files name or the containers mount, including anonymous ones. Fails
+ * like `Programs.run` if Docker fails, and with `unexpected` if its output cannot be parsed.
+ */
 export async function readVolumes(
   {containers, host, project}: Application,
   programs: Programs,
   declared = project?.services.flatMap(({volumes}) => volumes) ?? [],
 ): Promise<Result<Volume[], Failure>> {
-  // An image may keep its data in an anonymous volume, e.g. postgres:18 with the mount point of postgres:17.
+  // Include mounted anonymous volumes, because they can hold data, as when postgres:18 runs with the mount point of
+  // postgres:17.
   const mounted = containers.flatMap(({mounts}) => mounts.flatMap(({volume}) => volume ?? []))
   const used = [...new Set([...declared, ...mounted])]
   if (used.length === 0) return ok([])

@@ -8,8 +8,8 @@ import type {ComposeInvocation} from './compose-project.js'
 import {DEFAULT_FILES} from './invocations.js'
 
 /**
- * Prints the available Compose program, the name that the older program gives the project in the folder $1, and whether the other
- * files use $PWD.
+ * Shell script that prints which Compose program is installed, the name that Compose v1 gives the project in folder $1,
+ * and whether the files in the other arguments use $PWD.
  */
 const PREPARE = `
 if docker compose version >/dev/null 2>&1; then printf 'plugin\\0'
@@ -26,7 +26,7 @@ const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; pri
 
 /** The result of `docker compose config`. */
 interface Rendering {
-  /** The words that start Compose. */
+  /** The command that starts Compose, such as `docker compose`. */
   readonly compose: readonly string[]
   readonly isOld: boolean
   readonly name: string
@@ -35,9 +35,9 @@ interface Rendering {
 }
 
 /**
- * Lets Compose read a project with all of its profiles. Fails with `not-supported` without Compose, and with `task-failed` if it
- * rejects the files.
- * @param containerIds if there are any, the result is reused while they, the Compose files and the env files stay the same
+ * Runs `docker compose config` for a project with all profiles enabled. Fails with `not-supported` if Compose is not
+ * installed, and with `task-failed` if it rejects the files.
+ * @param containerIds if not empty, the result is cached until these IDs, the Compose files or the env files change
  */
 export function runConfig(
   invocation: ComposeInvocation,
@@ -49,7 +49,8 @@ export function runConfig(
     const {envFiles, files, folder} = invocation
     const read = [...files, ...envFiles, ...['.env', ...DEFAULT_FILES].map((name) => posix.join(folder, name))]
     const checksums = containerIds.length === 0 ? [] : yield* query(CHECKSUM, ['sh', ...read], host, programs)
-    // Compose takes up to a second to start, and backups and health checks ask repeatedly.
+    // Cache the result, because Compose takes up to a second to start, and backups and health checks call it
+    // repeatedly.
     const key = `compose ${addressOf(host)} ${invocation.name}`
     const version = JSON.stringify([invocation, containerIds, checksums])
     const known = programs.memory?.results.get(key) as {version: string; rendering: Rendering} | undefined
@@ -58,15 +59,15 @@ export function runConfig(
     const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...read], host, programs)
     if (kind === '') return notInstalled('Compose', 'docker-compose', host)
     const isOld = kind === 'program'
-    // The shell of the user had set this variable. It is nearly always the project folder.
+    // The Compose files use $PWD, which the user's shell had set. It is nearly always the project folder.
     const setPwd = pwd === undefined ? [] : ['env', `PWD=${folder}`]
     const compose = [...setPwd, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])]
-    // The older program always includes the services of all profiles.
+    // Compose v1 always includes the services of all profiles, so it needs no `--profile`.
     const options = optionsOf({...invocation, profiles: isOld ? [] : ['*']})
     const printed = await programs.run({...programOf([...compose, ...options, 'config']), host})
     const rendered = yield* printed.mapErr((failed) => ({...failed, message: withoutValues(failed.message)}))
     const config = await parseConfig(rendered)
-    if (config === undefined) return fail('unexpected', `cannot read the configuration of ${folder}`)
+    if (config === undefined) return fail('unexpected', `cannot parse the Compose configuration in ${folder}`)
 
     const name = invocation.name || (config.name ?? projectNameOf(folderName))
     const rendering = {compose, isOld, name, rendered, config}
@@ -75,7 +76,10 @@ export function runConfig(
   })
 }
 
-/** Compose quotes the line or the value that it cannot parse, and the name after a stray `$`. They are often part of a password. */
+/**
+ * Removes values from a Compose error message. Compose quotes the line or value that it cannot parse, which is often
+ * part of a password.
+ */
 function withoutValues(message: string): string {
   return message
     .replaceAll(/The \\?"\w+\\?" variable is not set|The \w+ variable is not set/g, 'A variable is not set')
@@ -102,8 +106,9 @@ export function projectNameOf(folderName: string): string {
   return folderName.toLowerCase().replaceAll(/[^-_a-z0-9]/g, '')
 }
 
+/** Always fails with `not-supported`, saying that a program is missing on a host and how to install it. */
 export function notInstalled(program: string, packages: string, host: RemoteHost | undefined): Result<never, Failure> {
-  return fail('not-supported', `${program} is not installed on ${host?.destination ?? 'this computer'}`, {
+  return fail('not-supported', `${program} is not installed on ${host?.destination ?? 'this machine'}`, {
     hint: `Install it, e.g. apt install ${packages}`,
   })
 }

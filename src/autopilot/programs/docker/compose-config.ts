@@ -11,7 +11,9 @@ const mountSchema = z.union([
   z.object({type: z.string(), source: z.optional(z.string()), target: z.string(), read_only: z.optional(z.boolean())}),
 ])
 
-/** The output that both programs have in common. The older one prints mounts in short form and no project name. */
+/**
+ * The `config` output that Compose v1 and v2 have in common. Version 1 prints mounts in short form and no project name.
+ */
 const configSchema = z.object({
   configs: filesSchema,
   secrets: filesSchema,
@@ -51,7 +53,7 @@ export async function parseConfig(text: string): Promise<ComposeConfig | undefin
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Parses a Compose file as it was written, with its variables. Any other text has no services. */
+/** Parses a Compose file without expanding its variables. Returns no services for text that is not a Compose file. */
 export async function parseComposeFile(text: string): Promise<{include?: unknown; services: Map<string, Fields>}> {
   const {parse} = await import('yaml')
   try {
@@ -99,7 +101,9 @@ export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: 
   })
 }
 
-/** Compose prints its configuration so that it can be read again, with `$$` for `$`. */
+/**
+ * Converts `$$` back to `$`. `docker compose config` escapes dollar signs so that its output is a valid Compose file.
+ */
 function unescaped(text: string): string {
   return text.replaceAll('$$', '$')
 }
@@ -125,8 +129,9 @@ function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): str
 }
 
 /**
- * Returns a Compose file that moves the relative bind mounts to the `mountFolder`; undefined if there is nothing to move. Compose
- * has only one project folder, but a Portainer stack has its `env_file` in Portainer's volume and its bind mounts on the host.
+ * Returns a Compose override file that points relative bind mounts to `mountFolder`, or undefined if there are none.
+ * Compose has only one project folder, but a Portainer stack has its `env_file` in Portainer's volume and its bind
+ * mounts on the host.
  */
 export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
   if (invocation.mountFolder === undefined) return undefined
@@ -141,8 +146,8 @@ export function mountOverride({services}: ComposeConfig, invocation: ComposeInvo
 }
 
 /**
- * Returns the profiles that were enabled, which no label records. All services of such a profile have a container. A profile that
- * consists of finished jobs does not count, or each `up` would run them again.
+ * Infers which Compose profiles were enabled, since no label records them: those whose services all have a container. A
+ * profile with only finished jobs is excluded, or each `up` would run them again.
  */
 export function enabledProfiles({services}: ComposeConfig, containers: readonly Container[]): string[] {
   const all = Object.entries(services)

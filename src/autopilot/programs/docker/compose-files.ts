@@ -11,7 +11,7 @@ import {DEFAULT_FILES} from './invocations.js'
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
 
-/** Prints the type and the real path for each path. */
+/** Shell script that prints the type and the real path of each given path. */
 const LOCATE = `for path; do
 if [ -d "$path" ] || [ -f "$path" ]; then echo "file $(readlink -f -- "$path")"
 elif [ -e "$path" ]; then echo other; else echo missing; fi
@@ -33,7 +33,8 @@ export function applicationPaths(
       isSystemPath(path) ||
       excludedMounts.includes(posix.resolve(path)) ||
       exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
-    // Containers know their mounts better than the Compose files, which may have changed or depend on shell variables.
+    // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
+    // variables.
     const notCreated = (project?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
     const required = notCreated.filter(({isOptional}) => !isOptional)
     const volumes = yield* volumePaths(application, required, isExcluded, programs)
@@ -45,14 +46,17 @@ export function applicationPaths(
       ...volumes,
       ...secrets,
     ]
-    // Without its Compose files, the folder may be empty, which would look like a disk that is not mounted.
+    // If the Compose files are gone, include the project folder only if it has contents. An empty folder would look
+    // like an unmounted disk.
     const remains = application.unreadable?.invocation.folder
     const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
     const optional = [
       ...leftover,
-      // Docker creates the folders of a service at its first start, which those of a profile may never have had.
+      // Bind mounts of services without a container are optional, because Docker creates the folders only at the first
+      // start.
       ...notCreated.flatMap(({binds}) => binds),
-      // Like a project folder, it may contain bind mounts that are empty for a good reason.
+      // Include a Portainer stack's mount folder like a project folder, because bind mounts inside it may be
+      // legitimately empty.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
       ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
     ]
@@ -63,7 +67,7 @@ export function applicationPaths(
     const missing = wanted.filter((path, index) => lines[index] === 'missing' && needed.includes(path))
     if (missing.length > 0) {
       return fail('not-found', `${missing.join(', ')} not found`, {
-        hint: 'Check whether its disk is mounted, and whether you may read it; volumes need root. If it is gone for good, add it to exclude',
+        hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to exclude',
       })
     }
 
@@ -71,13 +75,16 @@ export function applicationPaths(
     const roots = outermost(paths.filter((path) => !isSystemPath(path)))
     return roots.length > 0
       ? ok(roots)
-      : fail('config-invalid', 'it has no volumes or bind mounts with data', {
-          hint: 'Keep its data in a volume, or set backup: false',
+      : fail('config-invalid', 'the service has no volumes or bind mounts with data', {
+          hint: 'Store the data of the service in a volume, or set backup: false',
         })
   })
 }
 
-/** @param required the services without a container, whose volumes must exist all the same */
+/**
+ * Returns the host paths of an application's volumes.
+ * @param required the services without a container, whose volumes must still exist
+ */
 function volumePaths(
   application: Application,
   required: readonly ComposeService[],
@@ -90,12 +97,13 @@ function volumePaths(
     const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
     if (missing.length > 0) {
       return fail('not-found', `volume ${missing.join(', ')} does not exist`, {
-        hint: 'If the project is new, start it once with docker compose up -d; otherwise its data is gone',
+        hint: 'If the project is new, start it once with docker compose up -d; otherwise the data in the volume is lost',
       })
     }
 
     const volumes = existing.filter(({options, path}) => options['type'] !== 'tmpfs' && !isExcluded(path))
-    // Volumes on devices are mounted only while a container uses them. Those that are bind mounts can always be read.
+    // Check that device-backed volumes are mounted: Docker mounts them only while a container uses them. Bind-mounted
+    // volumes are always readable.
     const devices = volumes.filter(
       ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
     )
@@ -105,20 +113,20 @@ function volumePaths(
     return unmounted === undefined
       ? ok(volumes.map(({path}) => path))
       : fail('not-found', `volume ${unmounted.name} is not mounted`, {
-          hint: 'Docker mounts it while a container uses it. Start the service first',
+          hint: 'Docker mounts the volume only while a container uses it. Start the service first',
         })
   })
 }
 
-/** Files may include others, and these again others. */
+/** Maximum depth to which Compose files that include other files are followed. */
 const ROUNDS = 5
 
-/** Prints the name and the text of each file that exists, with a NUL after each of them. */
+/** Shell script that prints the name and contents of each existing file, each followed by a NUL. */
 const PRINT = `for file; do [ -f "$file" ] && printf '%s\\0' "$file" && head -c 1000000 -- "$file" && printf '\\0'; done; true`
 
 /**
- * Returns the files that a project is made of, which may be anywhere: Compose files and those that they include, and files with
- * variables. Compose itself does not print them.
+ * Returns all files that define a Compose project, wherever they are: Compose files, included files and env files.
+ * Compose has no command that lists them.
  */
 async function filesOfProject(
   {envFiles, files, folder}: ComposeInvocation,
@@ -134,7 +142,8 @@ async function filesOfProject(
     for (let index = 0; index + 1 < words.length; index += 2) {
       const [file = '', text = ''] = words.slice(index)
       found.add(file)
-      // Paths in a file from `--file` start at the project folder, and those in an included file at that file.
+      // Relative paths in a top-level Compose file start at the project folder; those in an included file start at that
+      // file's folder.
       const base = round === 0 ? folder : posix.dirname(file)
       named.push(...(await namedIn(text)).map((name) => posix.resolve(base, name)))
     }
@@ -145,7 +154,7 @@ async function filesOfProject(
   return [...found]
 }
 
-/** Returns the files that a Compose file names. Others have no services, and name none. */
+/** Returns the paths of the files that a Compose file refers to. Returns none for text that is not a Compose file. */
 async function namedIn(text: string): Promise<string[]> {
   const {include, services} = await parseComposeFile(text)
   const ofServices = [...services.values()].flatMap(({env_file: variables, extends: base, label_file: labels}) => [

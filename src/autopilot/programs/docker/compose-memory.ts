@@ -22,7 +22,10 @@ const memorySchema = z.object({
   stopped: z.optional(strings),
 })
 
-/** What was last seen of a project. `docker compose down` deletes the containers, and with them the only other record. */
+/**
+ * The last seen state of a Compose project. It is saved because `docker compose down` deletes the containers, whose
+ * labels are the only other record.
+ */
 export interface ProjectMemory {
   readonly invocation?: ComposeInvocation | undefined
   readonly mounts?: z.infer<typeof memorySchema>['mounts']
@@ -30,7 +33,7 @@ export interface ProjectMemory {
   readonly stopped?: readonly string[] | undefined
 }
 
-/** Returns what was last seen of a project; nothing if the record is missing or damaged. */
+/** Returns the saved state of a Compose project, or an empty object if the record is missing or damaged. */
 export function recall(location: ComposeLocation, programs: Programs): ProjectMemory {
   const file = fileOf(location, programs)
   try {
@@ -40,7 +43,10 @@ export function recall(location: ComposeLocation, programs: Programs): ProjectMe
   }
 }
 
-/** Updates the record of a project. Never fails, because an unwritable state folder must not prevent a backup. */
+/**
+ * Updates the saved state of a Compose project. Never fails, because an unwritable state folder must not prevent a
+ * backup.
+ */
 export function remember(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
   const file = fileOf(location, programs)
   const before = recall(location, programs)
@@ -56,7 +62,7 @@ export function remember(location: ComposeLocation, seen: ProjectMemory, program
       fs.rmSync(temporary, {force: true})
     }
   } catch {
-    // The next health check tries again.
+    // Ignore write errors, because the next health check saves the project's state again.
   }
 }
 

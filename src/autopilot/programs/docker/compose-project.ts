@@ -19,24 +19,27 @@ export interface ComposeService {
   readonly binds: readonly string[]
   /** Names of the mounted volumes. */
   readonly volumes: readonly string[]
-  /** The path or the name of the volume for each path in the container. */
+  /** Maps each mount point in the container to its host path or volume name. */
   readonly mounts?: ReadonlyMap<string, string>
   readonly hasVolumesFrom?: boolean
-  /** May contain secrets. A value is null if Compose would take it from the shell. */
+  /**
+   * The service's environment variables, which may contain secrets. A value is null if Compose would take it from the
+   * shell.
+   */
   readonly environment?: ReadonlyMap<string, string | null>
 }
 
 /** The options with which a Compose project is started. All paths are absolute paths on its host. */
 export interface ComposeInvocation {
-  /** `--project-name` */
+  /** The project name, passed as `--project-name`. */
   readonly name: string
-  /** `--project-directory` */
+  /** The project folder, passed as `--project-directory`. */
   readonly folder: string
-  /** `--file`, in order. If empty, Compose finds the files in `folder`. */
+  /** The Compose files, passed as `--file` in this order. If empty, Compose finds the files in `folder`. */
   readonly files: readonly string[]
-  /** `--env-file`, in order. If empty, Compose reads `.env`. */
+  /** The env files, passed as `--env-file` in this order. If empty, Compose reads `.env`. */
   readonly envFiles: readonly string[]
-  /** `--profile` */
+  /** The enabled profiles, each passed as `--profile`. */
   readonly profiles: readonly string[]
   /** The folder that relative bind mounts start from, if it is not `folder`. Portainer stacks have one. */
   readonly mountFolder?: string | undefined
@@ -48,12 +51,12 @@ export interface ComposeLocation {
   readonly host?: RemoteHost | undefined
   /** Name of the project, if several were started from `path`. */
   readonly project?: string | undefined
-  /** Reads the project with exactly these options, and ignores the labels of containers. */
+  /** If set, the project is read with exactly these Compose options, and container labels are ignored. */
   readonly invocation?: ComposeInvocation | undefined
 }
 
 export interface Mount {
-  /** `bind`, `volume` or `tmpfs`. */
+  /** The mount type: `bind`, `volume` or `tmpfs`. */
   readonly type: string
   /** Name of the volume. */
   readonly volume?: string
@@ -83,20 +86,20 @@ export interface Container {
   readonly exitCode: number
   /** True if Docker restarts the container after it has ended. */
   readonly restarts: boolean
-  /** e.g. `on-failure` */
+  /** Docker's restart policy, such as `on-failure`. */
   readonly restartPolicy?: string
   /** True for a one-shot container that has exited with 0. See `finishedJobs`. */
   readonly isFinishedJob?: boolean
   /** True if Docker deletes the container when it exits (`--rm`). */
   readonly isAutoRemoved?: boolean
-  /** Time of the last start. It tells whether the container was restarted. */
+  /** When the container last started. A change means that it was restarted. */
   readonly startedAt: string
   readonly mounts: readonly Mount[]
   /** The labels that were set when the container was created, without those inherited from its image. */
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** What the container of a Compose service has mounted. */
+/** One mount of a Compose service's container. */
 export interface ServiceMount {
   readonly service: string
   readonly destination: string
@@ -114,12 +117,12 @@ export function serviceMounts(containers: readonly Container[]): ServiceMount[] 
   )
 }
 
-/** The Compose projects of restore tests have names that begin with this. */
+/** Name prefix of the temporary Compose projects that restore tests create. */
 export const TEST_PROJECT = 'homelab-test-'
 
 export interface ContainerProblem {
   readonly text: string
-  /** Containers in the state `starting` or `restarting` may still begin to work. */
+  /** `starting` and `restarting` containers may still become healthy; `failed` ones will not. */
   readonly state: 'failed' | 'restarting' | 'starting'
 }
 
@@ -138,7 +141,10 @@ export function containerProblems(
   return hasExited ? [{text: 'the project is down: all of its containers have exited', state: 'failed'}] : problems
 }
 
-/** Returns the problems of containers that no Compose file describes. Each of them is expected to run, unless it is a job. */
+/**
+ * Returns the problems of containers that have no Compose file. Each container is expected to be running, unless it is
+ * a finished job.
+ */
 export function problemsWithoutProject(containers: readonly Container[]): ContainerProblem[] {
   return containerProblems(
     containers.map(({name}) => ({name, isJob: false, isOptional: false, binds: [], volumes: []})),
@@ -159,12 +165,12 @@ function problemOf({isJob, isOptional, name}: ComposeService, container: Contain
     }
 
     case 'restarting': {
-      return {text: `${name} ends again and again, with exit code ${exitCode}`, state: 'restarting'}
+      return {text: `${name} keeps restarting, with exit code ${exitCode}`, state: 'restarting'}
     }
 
     case 'exited': {
       if ((isJob || isOptional || container.isFinishedJob === true) && exitCode === 0) return undefined
-      return {text: `${name} has ended with exit code ${exitCode}`, state: restarts ? 'restarting' : 'failed'}
+      return {text: `${name} exited with code ${exitCode}`, state: restarts ? 'restarting' : 'failed'}
     }
 
     default: {
@@ -173,19 +179,19 @@ function problemOf({isJob, isOptional, name}: ComposeService, container: Contain
   }
 }
 
-/** Returns a local name for the newest image that was pulled under a name. */
+/** Returns the local image name that marks the most recently pulled version of an image. */
 export function newImageMark(image: string): string {
   const at = image.lastIndexOf('/') + 1
-  // The colon of a port is replaced, because it would end the name of the image.
+  // Replace the colon before a registry port, because Docker would read it as the start of the tag.
   return `homelab-new/${image.slice(0, at).toLowerCase().replaceAll(':', '__')}${image.slice(at)}`
 }
 
-/** Returns the local name for the images that a service used before its updates. The id of the run is their tag. */
+/** Returns the local repository name under which a service's pre-update images are kept, tagged with the run ID. */
 export function keptImages(service: string): string {
   return `homelab-kept/${nameComponent(service)}`
 }
 
-/** Returns the local name for the images that wait for `min_age`. Their IDs are their tags. */
+/** Returns the local repository name under which images wait for `min_age`, tagged with their IDs. */
 export function waitingImages(service: string): string {
   return `homelab-waiting/${nameComponent(service)}`
 }
@@ -194,14 +200,14 @@ export function keptImageMark(service: string, container: string, run: string): 
   return `${keptImages(service)}/${nameComponent(container)}:${run}`
 }
 
-/** Replaces characters that are valid in names of services, but not in those of images. */
+/** Encodes a service name as part of a Docker image name, which allows fewer characters. */
 function nameComponent(name: string): string {
   return /^[a-z\d]+(?:(?:[._]|__|-+)[a-z\d]+)*$/.test(name)
     ? name
     : `x--${Array.from(new TextEncoder().encode(name), (byte) => byte.toString(16)).join('')}`
 }
 
-/** Folders whose contents belong to the system. `/var/run` is a link to `/run`. */
+/** Host system folders, whose contents are never container data. `/var/run` is a link to `/run`. */
 const SYSTEM_FOLDERS = ['/dev', '/proc', '/run', '/sys', '/var/run', '/lib/modules', '/usr/lib/modules']
 /** Paths that containers mount to monitor the host, or to use its time zone. */
 const SYSTEM_PATHS = [
@@ -211,13 +217,14 @@ const SYSTEM_PATHS = [
   '/var/lib/docker',
   '/var/lib/docker/containers',
   '/var/lib/docker/volumes',
-  // Unraid makes this script the entrypoint of containers with Tailscale. It comes with the system, and may not exist.
+  // Unraid makes this script the entrypoint of containers that use Tailscale. The script is part of Unraid, and may not
+  // exist.
   '/usr/local/share/docker/tailscale_container_hook',
 ]
 
 /** True if a mounted path belongs to the host system, and contains no data of the container. */
 export function isSystemPath(path: string): boolean {
-  // Desktops mount USB disks there.
+  // /run/media can hold real data, because desktop systems mount USB disks there.
   if (isWithin(path, '/run/media')) return false
   return SYSTEM_PATHS.includes(path) || SYSTEM_FOLDERS.some((folder) => isWithin(path, folder))
 }

@@ -20,11 +20,14 @@ export interface ComposeProject extends ComposeLocation {
   readonly name: string
   readonly folder: string
   readonly invocation: ComposeInvocation
-  /** `docker compose`, or the older `docker-compose` in Debian 12, with the options of `invocation`. Append a subcommand. */
+  /**
+   * The command for this project (`docker compose`, or `docker-compose` on Debian 12) with the options of `invocation`.
+   * Append a subcommand.
+   */
   readonly program: Pick<Program, 'args' | 'command'>
   readonly isOld: boolean
   readonly services: readonly ComposeService[]
-  /** Files with secrets and settings for containers. */
+  /** The files that the Compose project provides to its containers as `configs` and `secrets`. */
   readonly files: readonly string[]
   /** The output of `docker compose config`. It contains secrets. */
   readonly rendered?: string
@@ -32,7 +35,7 @@ export interface ComposeProject extends ComposeLocation {
 
 /** A project as its containers describe it, before Compose has read its files. */
 export interface LocatedProject {
-  /** The name is empty if only Compose can tell it. */
+  /** The Compose options of the project. Its name is empty if only Compose itself can determine it. */
   readonly invocation: ComposeInvocation
   /** The files and folders of `invocation` that do not exist. */
   readonly missing: readonly string[]
@@ -40,7 +43,10 @@ export interface LocatedProject {
   readonly hostContainers: readonly Container[]
 }
 
-/** Prints whether Docker is installed, the type of a path, and its real path. The name of a file is kept if it is a link. */
+/**
+ * Shell script that prints whether Docker is installed, and the type and real path of $1. A file that is a symbolic
+ * link keeps its name.
+ */
 const LOCATE = `
 if command -v docker >/dev/null; then printf 'docker\\0'; else printf '\\0'; fi
 if [ -d "$1" ]; then printf 'folder\\0%s\\0' "$(readlink -f -- "$1")"
@@ -49,9 +55,9 @@ elif [ -e "$1" ]; then printf 'file\\0%s\\0' "$(readlink -f -- "\${1%/*}/")/\${1
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
 /**
- * Reads a project with the options that it was started with: those in the labels of its containers, or those that were last seen
- * if it has none. The project does not have to run. Fails with `not-found` if its files are gone, with `not-supported` without
- * Docker or Compose, and with `config-invalid` if several projects were started from `path`.
+ * Reads a Compose project, running or not, with the options it was started with: those in its container labels, or else
+ * the last saved ones. Fails with `not-found` if its files are gone, with `not-supported` without Docker or Compose,
+ * and with `config-invalid` if several projects were started from `path`.
  */
 export async function readProject(
   location: ComposeLocation,
@@ -62,7 +68,11 @@ export async function readProject(
   return (await renderProject(location, located.value, false, programs)).map(({project}) => project)
 }
 
-/** The first step of `readProject`. It does not run Compose. */
+/**
+ * Finds the files and options of a Compose project without running Compose. Fails with `not-supported` if Docker is not
+ * installed (`not-found` if the path is missing too), and with `config-invalid` if several projects were started from
+ * the path.
+ */
 export async function locateProject(
   location: ComposeLocation,
   programs: Programs,
@@ -86,7 +96,8 @@ export async function locateProject(
     const {invocation = byDefault} = recall(location, programs)
     const files = [invocation.folder, ...invocation.files, ...invocation.envFiles]
     const gone = yield* query(MISSING, ['sh', ...files], host, programs)
-    // The file may have been renamed while the project was down. Mounts that change as a result are noticed before a start.
+    // If only a default Compose file is missing, assume it was renamed while the project was down. Any resulting change
+    // of mounts is caught before a start.
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
@@ -96,7 +107,7 @@ export async function locateProject(
   })
 }
 
-/** Returns the most recent invocation of the project that a location means. */
+/** Returns the most recent Compose invocation that matches a project's path and name. */
 function choose(
   labeled: readonly LabeledInvocation[],
   {path, project}: ComposeLocation,
@@ -107,17 +118,18 @@ function choose(
   const names = [...new Set(here.map(({invocation}) => invocation.name))].sort()
   if (names.length > 1) {
     return fail('config-invalid', `several Compose projects were started from ${path}: ${names.join(', ')}`, {
-      hint: `Add one service for each of them, with its name as project, e.g. project: ${names[0]}`,
+      hint: `Add one service per project, and set project to its name, e.g. project: ${names[0]}`,
     })
   }
 
-  // Portainer moves a stack to another folder with each version.
+  // Fall back to matching by project name, because Portainer moves a stack to a new folder with each version.
   return ok(here[0] ?? (project === undefined ? undefined : named.find(({missing}) => missing.length === 0)))
 }
 
 /**
- * The second step of `readProject`: lets Compose read the files. Also returns the containers with the label of the project.
- * @param mayReuse true if nothing will be recreated from the result, so that an earlier output of Compose is good enough
+ * Runs Compose to read a located project, and returns the project with its containers. Fails with `not-found` if files
+ * are missing, with `not-supported` without Compose, and with `task-failed` if Compose rejects the files.
+ * @param mayReuse true if no container will be recreated from the result, so that cached Compose output is good enough
  */
 export async function renderProject(
   location: ComposeLocation,
@@ -161,7 +173,9 @@ export async function renderProject(
   })
 }
 
-/** Returns the containers with the label of a project, including siblings, but not those of `docker compose run`. */
+/**
+ * Returns all containers that carry a project's label, except those of `docker compose run`. Fails like `Programs.run`.
+ */
 export function membersOf(
   name: string,
   {hostContainers}: LocatedProject,
@@ -179,17 +193,21 @@ function rememberStart(
   programs: Programs,
 ): void {
   const before = recall(location, programs)
-  // A check may run in the middle of `docker compose down`.
+  // Keep the saved mounts of services without a container, because a health check may run in the middle of `docker
+  // compose down`.
   const removed = (before.mounts ?? []).filter((mount) => !containers.some(({service}) => service === mount.service))
   const kept = before.invocation?.name === invocation.name ? removed : []
-  // Docker lists the mounts of a container in random order.
+  // Sort the mounts, because Docker lists them in random order.
   const mounts = [...serviceMounts(containers), ...kept].sort((a, b) =>
     JSON.stringify(a).localeCompare(JSON.stringify(b)),
   )
   remember(location, {invocation, mounts}, programs)
 }
 
-/** Passes one more Compose file on the standard input. The older program does not accept `-` next to other files. */
+/**
+ * Wraps a Compose command to pass an extra Compose file on stdin. Compose v1 does not accept `-` next to other files,
+ * so it gets /dev/stdin.
+ */
 function withOverride(words: readonly string[], override: string, isOld: boolean): string[] {
   return [
     'sh',
@@ -203,12 +221,15 @@ function withOverride(words: readonly string[], override: string, isOld: boolean
 }
 
 function notFound(paths: readonly string[], host: RemoteHost | undefined): Result<never, Failure> {
-  return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this computer'}`, {
-    hint: 'Set compose to the folder of the project. If its files have moved, start it once with docker compose up -d. If they are lost: homelab autopilot backup restore SERVICE --in-place',
+  return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this machine'}`, {
+    hint: 'Set compose to the folder of the project. If its files have moved, start the project once with docker compose up -d. If the files are lost: homelab autopilot backup restore SERVICE --in-place',
   })
 }
 
-/** Returns the containers that Compose created for the services of a project, including stopped ones. */
+/**
+ * Returns the containers that Compose created for the services of a project, including stopped ones. Fails like
+ * `listContainers`.
+ */
 export async function containersOf(
   {host, name}: Pick<ComposeProject, 'host' | 'name'>,
   programs: Programs,

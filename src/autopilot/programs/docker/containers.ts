@@ -41,7 +41,10 @@ type Inspected = z.infer<typeof containersSchema>[number]
 
 const imagesSchema = z.array(z.object({Id: z.string(), Config: z.nullish(z.object({Labels: labelsSchema}))}))
 
-/** Starts again if a container is removed between the two commands. */
+/**
+ * Shell script that inspects all matching containers. It retries if a container is removed between `docker ps` and
+ * `docker inspect`.
+ */
 const INSPECT = `
 ids=$(docker ps --all --quiet --no-trunc "$@") || exit
 while [ -n "$ids" ]; do
@@ -50,16 +53,20 @@ while [ -n "$ids" ]; do
   ids=$(docker ps --all --quiet --no-trunc "$@") && [ "$ids" != "$before" ] || exit 1
 done
 echo '[]'`
-/** The image of a stopped container can be deleted by force. Docker still prints the others. */
+/**
+ * Shell script that inspects images and ignores missing ones, because the image of a stopped container can be
+ * force-deleted.
+ */
 const INSPECT_IMAGES = `docker image inspect "$@" 2>/dev/null || true`
 
 /** Compose sets these labels on all of its containers. */
 const MEMBER_LABELS = ['project', 'service', 'oneoff'].map((name) => `${LABEL}.${name}`)
-/** Only Compose sets these labels. */
+/** Labels that only Compose sets, which prove that Compose created a container. */
 const CREATOR_LABELS = ['oneoff', 'config-hash', 'image'].map((name) => `${LABEL}.${name}`)
 
 /**
- * Returns the containers of a host, including stopped ones, the newest one first.
+ * Returns the containers of a host, including stopped ones, newest first. Fails like `Programs.run` if Docker fails,
+ * and with `unexpected` if its output cannot be parsed.
  * @param filters values for `docker ps --filter`
  */
 export async function listContainers(
@@ -71,7 +78,10 @@ export async function listContainers(
   return containers.isErr() ? containers : withFinishedJobs(containers.value, host, programs)
 }
 
-/** Like `listContainers`, but without `isFinishedJob`, which takes several commands for each container that has exited. */
+/**
+ * Like `listContainers`, with the same failures, but skips `isFinishedJob`, which costs several commands per exited
+ * container.
+ */
 export async function inspectContainers(
   filters: readonly string[],
   host: RemoteHost | undefined,
@@ -88,7 +98,7 @@ export async function inspectContainers(
   })
 }
 
-/** Adds `isFinishedJob` to the result of `inspectContainers`. */
+/** Adds `isFinishedJob` to the result of `inspectContainers`. Fails like `Programs.run`. */
 export async function withFinishedJobs(
   containers: readonly Container[],
   host: RemoteHost | undefined,
@@ -100,8 +110,8 @@ export async function withFinishedJobs(
 }
 
 /**
- * Removes the labels that a container has from its image. Compose puts the name of the project on the images that it builds, and
- * the author of an image can set any label, including those that name files.
+ * Removes the labels that a container inherited from its image. Compose puts the project name on images that it builds,
+ * and an image author can set any label, including those that name files.
  */
 function ownLabels(labels: Labels, inherited: Labels): Labels {
   const isOwn = (name: string): boolean => labels[name] !== undefined && labels[name] !== inherited[name]
@@ -140,7 +150,9 @@ function toContainer({Config, HostConfig, Id, Image, Mounts, Name, State}: Inspe
   }
 }
 
-/** Runs a script with docker commands. If it fails, the messages of docker are reported. */
+/**
+ * Runs a shell script of docker commands. Fails like `Programs.run`, with a message that names docker instead of sh.
+ */
 export async function runDocker(
   script: string,
   words: readonly string[],
@@ -151,10 +163,11 @@ export async function runDocker(
   return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker ')}))
 }
 
+/** Parses and validates JSON output from Docker. Fails with `unexpected` if it does not match the schema. */
 export function parsed<T>(text: string, schema: z.ZodMiniType<T>): Result<T, Failure> {
   try {
     return ok(z.parse(schema, JSON.parse(text)))
   } catch {
-    return err(failure('unexpected', 'cannot read what docker printed'))
+    return err(failure('unexpected', 'cannot parse the output of docker'))
   }
 }

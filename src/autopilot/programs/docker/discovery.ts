@@ -9,13 +9,15 @@ import {labeledInvocations} from './invocations.js'
 
 /** A Compose project or a single container on a host. */
 export interface DiscoveredApplication {
-  /** A suggestion for the name of its service. */
+  /** Suggested service name for the application. */
   readonly name: string
   readonly settings: {readonly compose: string; readonly project?: string} | {readonly container: string}
   readonly containers: readonly Container[]
 }
 
-/** Returns the applications on a Docker host, sorted by name. */
+/**
+ * Returns the Compose projects and standalone containers on a Docker host, sorted by name. Fails like `listContainers`.
+ */
 export function discoverApplications(
   host: RemoteHost | undefined,
   programs: Programs,
@@ -30,7 +32,7 @@ export function discoverApplications(
 
     const ofProjects = projects.map(({folder, mountFolder, name}) => {
       const isShared = projects.some((other) => other.name !== name && other.folder === folder)
-      // The folder of a Portainer stack is named after a number.
+      // Use the project name if the folder name is unhelpful: Portainer names a stack's folder after a number.
       const hasOwnName = isShared || mountFolder !== undefined || /^\d*$/.test(posix.basename(folder))
       return {
         name: hasOwnName ? name : posix.basename(folder),

@@ -27,7 +27,7 @@ export function checkRecreatable(project: ComposeProject, programs: Programs): R
   })
 }
 
-/** Fails with `conflict` if the Compose files mount something else than the containers have or had. */
+/** Fails with `conflict` if the mounts in the Compose files differ from those that the containers have or last had. */
 export function checkMounts(project: ComposeProject, mounts: readonly ServiceMount[]): Result<void, Failure> {
   for (const {destination, service: name, source} of mounts) {
     const service = project.services.find((candidate) => candidate.name === name)
@@ -49,7 +49,10 @@ function refusal({invocation, name}: ComposeProject, change: string): Failure {
   })
 }
 
-/** Describes the images and environment variables that would change because they depend on a variable that no file defines. */
+/**
+ * Describes the images and environment variables that recreating containers would change, because they depend on a
+ * shell variable that no env file defines.
+ */
 function lostVariables(
   project: ComposeProject,
   containers: readonly Container[],
@@ -68,20 +71,23 @@ function lostVariables(
         const [key = ''] = entry.split('=', 1)
         const planned = service.environment?.get(key)
         if (planned === undefined || entry === key || entry === `${key}=${planned ?? ''}`) return undefined
-        // A key without a value takes it from the shell.
+        // Compose takes the value from the shell if an environment key has none.
         return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
       })
       if (service.image !== undefined && service.image !== container.imageName)
         variables.push(undefinedIn.get(service.name))
       return variables
         .filter((variable) => variable !== undefined)
-        .map((variable) => `${service.name} was started with a value for ${variable} that is in no file`)
+        .map((variable) => `${service.name} was started with a value for ${variable} that no env file defines`)
     })
     return ok(changes)
   })
 }
 
-/** Maps `SERVICE` for its image, and `SERVICE KEY` for its environment, to a variable in the value that no env file defines. */
+/**
+ * Finds the variables that Compose files use but no env file defines. The map's keys are `SERVICE` for an image and
+ * `SERVICE KEY` for an environment entry.
+ */
 function undefinedVariables(
   {host, invocation}: ComposeProject,
   programs: Programs,

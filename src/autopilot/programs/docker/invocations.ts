@@ -6,20 +6,22 @@ import type {Programs, RemoteHost} from '../program.js'
 import type {ComposeInvocation, Container} from './compose-project.js'
 import {LABEL} from './containers.js'
 
-/** Keeps the `mountFolder` of a project after the autopilot has recreated its containers. */
+/** The container label that preserves a project's `mountFolder` after the autopilot recreates its containers. */
 export const MOUNT_FOLDER_LABEL = 'homelab.mount-folder'
 
-/** The files that Compose finds by itself. */
+/** The file names that Compose searches for by default. */
 export const DEFAULT_FILES = ['compose', 'docker-compose'].flatMap((name) =>
   ['.yaml', '.yml', '.override.yaml', '.override.yml'].map((suffix) => `${name}${suffix}`),
 )
 const STANDARD_INPUT = ['-', '/dev/stdin']
 
-/** Limits the work that a label can cause. */
+/** Maximum number of files read from a container label, which limits the work that a hostile label can cause. */
 const MAX_FILES = 50
 const MAX_COMMAS_IN_PATH = 3
 
-/** Prints a record for each path: the real path of a folder, `file` for a file, and otherwise nothing. */
+/**
+ * Shell script that prints one record per path: the real path for a folder, `file` for a file, and nothing otherwise.
+ */
 const PROBE = `for path; do
   if [ -f "$path" ]; then printf file; elif cd -P -- "$path" 2>/dev/null; then printf %s "$PWD"; fi
   printf '\\0'
@@ -27,21 +29,23 @@ done`
 
 /** How Compose was called when it created a container. */
 export interface LabeledInvocation {
-  /** Labels do not record profiles, so there are none. */
+  /** The Compose options from the container's labels. `profiles` is always empty, because labels do not record them. */
   readonly invocation: ComposeInvocation
   /** The files in the labels that do not exist. */
   readonly missing: readonly string[]
-  /** The folders and files that the `compose` setting may name to mean this project. */
+  /** The folders and files by which a service's `compose` setting can refer to this project. */
   readonly places: readonly string[]
 }
 
-/** The results of `PROBE`, by path. */
+/**
+ * Looks up a path on the host: returns the real path for a folder, `file` for a file, and an empty string otherwise.
+ */
 type Probe = (path: string) => string
 
 /**
- * Returns the invocations in the labels of containers, the most recent one first. A project has several if Compose was called with
- * other options later, because it recreates only the containers that have changed.
- * @param containers all containers of the host, the newest one first
+ * Returns the Compose invocations recorded in container labels, most recent first. A project has several if Compose was
+ * later called with other options, because it recreates only changed containers. Fails like `Programs.run`.
+ * @param containers all containers of the host, newest first
  */
 export function labeledInvocations(
   containers: readonly Container[],
@@ -50,7 +54,8 @@ export function labeledInvocations(
 ): ResultAsync<LabeledInvocation[], Failure> {
   const read = (probe: Probe): LabeledInvocation[] =>
     containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
-  // In a first pass nothing exists, so it asks for every possible path. One command on the host then answers all questions.
+  // Do a dry pass in which no path exists, to collect every path that might be needed. One command on the host then
+  // checks them all.
   const asked = new Set<string>()
   read((path) => {
     asked.add(path)
@@ -81,10 +86,11 @@ function invocationOf(container: Container, all: readonly Container[], probe: Pr
     const hasDefault = defaults.filter((file) => isFile(file)).length > 0
 
     const labeled = resolveList(fileList, locate, isFile)
-    // Files with default names are renamed and deleted without a thought, e.g. docker-compose.yml to compose.yaml.
+    // Users often rename Compose files with default names, such as docker-compose.yml to compose.yaml, so accept any
+    // default file.
     const isRenamed = hasDefault && labeled.every((file) => defaults.includes(file)) && !labeled.every(isFile)
     const files = isRenamed || labeled.length === 0 ? defaultFiles(folder, isFile) : labeled
-    // Compose may name the default file even if there is none, and Portainer does not always name its stack.env.
+    // The label may name a default `.env` that does not exist, and Portainer does not always list its stack.env.
     const envFiles = resolveList(envList, locate, isFile).filter((file) => file !== `${folder}/.env` || isFile(file))
     if (folder !== labelFolder && isFile(`${folder}/stack.env`) && envFiles.length === 0)
       envFiles.push(`${folder}/stack.env`)
@@ -119,8 +125,8 @@ function defaultFiles(folder: string, isFile: (path: string) => boolean): string
 }
 
 /**
- * True for a container such as Portainer, which runs Compose on paths of its own. Any other container could offer a Compose file
- * at the same path, and the autopilot would start that file as root.
+ * True for a management container such as Portainer, which runs Compose on paths inside itself. Other containers are
+ * not trusted: one could offer a Compose file at the same path, which the autopilot would start as root.
  */
 function isManager({imageName, mounts}: Container): boolean {
   const hasSocket = mounts.some(({destination, source}) =>
@@ -138,8 +144,8 @@ function hostPathOf(path: string, {mounts}: Container): string {
 }
 
 /**
- * Compose 1 records paths as they were typed. The project folder is the one with the first file, which tells where they were typed.
- * For each `..`, any subfolder will do.
+ * Infers the working directory from which Compose v1 was called, because its labels record paths as they were typed.
+ * The project folder holds the first file. For each `..`, any subfolder will do.
  */
 function callerFolder(folder: string, firstFile: string): string {
   const steps = posix.dirname(firstFile).split('/')
@@ -154,8 +160,8 @@ function splitList(label = ''): string[] {
 }
 
 /**
- * Returns the files in a list that was split at commas. Compose does not escape the commas in paths, so neighboring entries are
- * joined again if that gives an existing file.
+ * Rebuilds a file list from a label that was split at commas. Compose does not escape commas in paths, so neighboring
+ * entries are joined again if that gives an existing file.
  * @param locate returns the possible paths for a name
  */
 function resolveList(
@@ -176,7 +182,7 @@ function resolveList(
   return files
 }
 
-/** Returns the names that may begin at an entry of a list, the shortest one first. */
+/** Returns the possible file names that start at an entry of a comma-split list, shortest first. */
 function namesAt(entries: readonly string[], start: number): string[] {
   const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)
   return following.map((_, index) => following.slice(0, index + 1).join(','))

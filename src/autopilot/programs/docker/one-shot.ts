@@ -4,10 +4,12 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../program.js'
 import type {Container} from './compose-project.js'
 
-/** A container that ran for longer is a server, which may have been ended by a reboot. */
+/**
+ * Maximum run time of a one-shot job. A container that ran longer counts as a server, which a reboot may have stopped.
+ */
 const MAX_JOB_SECONDS = 3600
 
-/** Prints the IDs of the containers that show no sign of being a server. */
+/** Shell script that prints the IDs of exited containers that look like one-shot jobs rather than servers. */
 const ONE_SHOTS = `root=$(docker info --format '{{.DockerRootDir}}') || exit
 field() { docker container inspect --format "$1" "$id"; }
 was_stopped() {
@@ -33,9 +35,9 @@ for id; do
 done`
 
 /**
- * Returns the IDs of the containers that have finished a job. A server exits with 0 as well when it is stopped, so the exit code
- * is not enough: the container must have ended by itself within an hour, publish no port, and not run the default command of an
- * image that exposes one.
+ * Returns the IDs of containers that are finished one-shot jobs. A stopped server also exits with 0, so the container
+ * must also have exited by itself within an hour, publish no port, and not run the default command of an image that
+ * exposes one. Fails like `Programs.run`.
  */
 export function finishedJobs(
   containers: readonly Container[],

@@ -8,7 +8,10 @@ import {checkMounts} from './drift.js'
 
 const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'running'].includes(status)
 
-/** Stops all containers of a Docker service, including siblings. */
+/**
+ * Stops all containers of a Docker service, including those that only carry its project label. Fails like
+ * `readApplication`, and with `task-failed` if Docker cannot stop one.
+ */
 export function stopApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
@@ -21,7 +24,7 @@ export function stopApplication(service: DockerService, programs: Programs): Res
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
     }
 
-    // The newest container comes first, which is usually the one that depends on the others.
+    // Stop the newest container first, because it usually depends on the others.
     for (const container of running) yield* docker('stop', container, application, programs)
     return ok()
   })
@@ -43,7 +46,8 @@ export function startApplication(service: DockerService, programs: Programs): Re
       yield* await programs.run({...project.program, args, host})
     }
 
-    // A stopped sibling without a restart policy may be a job that must not run twice, such as a restore of Nextcloud AIO.
+    // Do not start a stopped non-Compose container without a restart policy. It may be a job that must not run twice,
+    // such as a Nextcloud AIO restore.
     const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
       if (stopped.includes(name) || service.container !== undefined) return true
       return own === undefined ? restarts : project === undefined && isFinishedJob !== true

@@ -10,8 +10,9 @@ const PLUGIN = '/boot/config/plugins/compose.manager'
 const SETTINGS = `grep -s '^PROJECTS_FOLDER=' ${PLUGIN}/compose.manager.cfg; printf '\\0'`
 
 /**
- * Prints four records for each project in the folder $0: its folder, its name, the path of its env file, and its Compose files as
- * lines. The file `indirect` names another folder, from which the plugin takes every Compose file.
+ * Shell script that prints four records for each Compose Manager project in folder $0: its folder, name, env file path,
+ * and Compose files (one per line). A file named `indirect` points to another folder, from which the plugin takes all
+ * Compose files.
  */
 const PROJECTS = `value() { head -n 1 -- "$1" 2>/dev/null | tr -d '\\000\\r'; }
 for folder in "$0"/*; do
@@ -30,9 +31,9 @@ done`
 
 /** A project of the Docker Compose Manager plugin. */
 export interface PluginProject {
-  /** Holds the settings of the plugin for this project. The Compose files may be elsewhere. */
+  /** The folder with the Compose Manager plugin's settings for this project. The Compose files may be elsewhere. */
   readonly folder: string
-  /** The options with which the plugin starts it. */
+  /** The options with which the Compose Manager plugin starts the project. */
   readonly invocation: ComposeInvocation
 }
 
@@ -41,7 +42,10 @@ export interface ComposePlugin {
   readonly projects: readonly PluginProject[]
 }
 
-/** Reads the projects of the Compose plugin, including those that are down. Fails with `unreachable`. */
+/**
+ * Reads the projects of Unraid's Compose Manager plugin, including stopped ones. Fails with `unreachable` if the server
+ * is offline.
+ */
 export function readComposePlugin(
   host: RemoteHost | undefined,
   programs: Programs,
@@ -59,7 +63,7 @@ export function readComposePlugin(
       const isOverride = (file: string): boolean => posix.basename(file).includes('.override.')
       const files = [...paths.filter((file) => !isOverride(file)).sort(), ...paths.filter((file) => isOverride(file))]
       const envFiles = envFile.startsWith('/') ? [posix.resolve(envFile)] : []
-      // Compose refuses other names, so such a project has never run.
+      // Skip projects with names that Compose rejects, because they can never have run.
       if (!/^[a-z\d]\w*$/.test(name) || files.length === 0) continue
       projects.push({folder, invocation: {name, folder: posix.dirname(files[0]!), files, envFiles, profiles: []}})
     }

@@ -12,11 +12,13 @@ type Async<T> = ResultAsync<T, Failure>
 const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
 
 /**
- * Runs the script $1 for the container $2, after giving the image $4 the name $3. Unraid's scripts set no exit code, and may print
- * the passwords of the container, so their output is dropped. They continue if the connection is lost.
+ * Shell script that tags image $4 as $3, then runs Unraid's script $1 for container $2. Unraid's scripts set no exit
+ * code and may print the container's passwords, so their output is dropped. They keep running if the connection is
+ * lost.
  *
- * `rebuild_container` kills the container, so it is stopped first. `update_container` deletes the previous image by force, with all
- * of its tags. Depending on the version, it spares an image that a container uses, or only looks at the one that has the name $3.
+ * `rebuild_container` kills the container, so it is stopped first. `update_container` force-deletes the previous image
+ * with all of its tags. Depending on the Unraid version, it spares an image that a container uses, or only considers
+ * the one tagged $3.
  */
 const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
 [ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
@@ -45,7 +47,7 @@ export function isManaged(labels: unknown): boolean {
   return (Object(labels) as Record<string, unknown>)['net.unraid.docker.managed'] === 'dockerman'
 }
 
-/** True for a volume that a container from a template would not get again. */
+/** True for an anonymous Docker volume, which a container loses when Unraid recreates it from its template. */
 export function isAnonymousVolume({volume = ''}: {readonly volume?: string | undefined}): boolean {
   return /^[\da-f]{64}$/.test(volume)
 }
@@ -62,7 +64,7 @@ export function findContainer(server: Server, name: string): Async<Container | u
   )
 }
 
-/** Fails with `conflict` if a container has no template, or several. */
+/** Returns the Unraid template of a container. Fails with `conflict` if there is none, or several. */
 export function findTemplate(server: Server, name: string): Async<Template> {
   return readTemplates(server.host, server.programs).andThen((templates) => {
     const template = templateOf(name, templates)
@@ -70,7 +72,10 @@ export function findTemplate(server: Server, name: string): Async<Template> {
   })
 }
 
-/** Fails with `conflict` if Unraid could not create a container again with its data, or one that uses its network. */
+/**
+ * Fails with `conflict` if Unraid could not recreate a container without losing data. Also checks the containers that
+ * share its network.
+ */
 export function checkRecreatable(server: Server, name: string): Async<void> {
   return safeTry(async function* () {
     const container = yield* findContainer(server, name)
@@ -82,8 +87,9 @@ export function checkRecreatable(server: Server, name: string): Async<void> {
 }
 
 /**
- * Replaces a container by one from its template, and returns it. It may be running or stopped. Only Unraid's own scripts can do
- * that, because they also add Tailscale hooks and routes. Fails with `task-failed`.
+ * Recreates a container from its Unraid template, and returns the new container, which may be running or stopped. Uses
+ * Unraid's own scripts, because they also add Tailscale hooks and routes. Fails with `task-failed` if the result does
+ * not have the expected image.
  * @param script `update_container` pulls the image again, so the container may get a newer one than `imageId`
  */
 export function recreateContainer(
@@ -94,13 +100,14 @@ export function recreateContainer(
 ): Async<Container> {
   return safeTry(async function* () {
     const before = yield* findContainer(server, name)
-    // Between its steps, the script leaves no container, so an interruption waits for it.
+    // Let Unraid's script finish even after an interruption, because stopping it midway can leave no container at all.
     const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.lasting())
     yield* await server.programs.finish(running)
     const after = yield* findContainer(server, name)
     const isNewer = script === 'update_container' && after?.image !== before?.image
     if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
-    // Otherwise, the next edit in the web interface would install the image unchecked.
+    // Point the tag back to the container's image. Otherwise, the next edit in Unraid's web interface would install the
+    // new image unchecked.
     if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
     return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
       hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
@@ -114,15 +121,15 @@ export function startContainer(server: Server, name: string): Async<unknown> {
 }
 
 /**
- * Gives the containers that use the network of another one their connection back, after that one was restarted or replaced.
- * They keep their images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be created again.
+ * Reconnects the containers that share another container's network after that container was restarted or replaced. They
+ * keep their images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be recreated.
  */
 export function reconnectNetworkUsers(server: Server, name: string): Async<void> {
   return safeTry(async function* () {
     const owner = yield* findContainer(server, name)
     if (owner?.status !== 'running') return ok()
     for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
-      // Docker keeps restarting a container whose network is gone.
+      // Treat `restarting` as running, because Docker keeps restarting a container whose network is gone.
       const isRunning = ['restarting', 'running'].includes(container.status)
       if (isOrphan) {
         yield* recreateContainer(
@@ -143,10 +150,15 @@ export function reconnectNetworkUsers(server: Server, name: string): Async<void>
   })
 }
 
-/** Returns the template of a container, if it would create an equal one. */
+/**
+ * Returns a container's Unraid template. Fails with `conflict` if the template would not recreate an equivalent
+ * container.
+ */
 function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Container): Async<Template> {
   const {host, programs} = server
-  const found = isManaged(labels) ? findTemplate(server, name) : err(cannotRecreate(name, 'Unraid did not create it'))
+  const found = isManaged(labels)
+    ? findTemplate(server, name)
+    : err(cannotRecreate(name, 'the container was not created by Unraid'))
   return safeTry(async function* () {
     const template = yield* found
     const drift = templateDrift(template, imageName, mounts)
@@ -156,12 +168,15 @@ function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Con
       volumes.length === 0 ? [] : yield* query(WITH_FILES, ['sh', ...volumes.map(({source}) => source)], host, programs)
     const lost = volumes.find(({source}) => filled.includes(source))
     if (lost === undefined) return ok(template)
-    const hint = `Copy the files from ${lost.source} to its appdata, and add a path for ${lost.destination} to its template`
-    return err({...cannotRecreate(name, `it would lose its files in ${lost.destination}`), hint})
+    const hint = `Copy the files from ${lost.source} to the appdata folder of ${name}, and add a path for ${lost.destination} to its template`
+    return err({...cannotRecreate(name, `the container would lose its files in ${lost.destination}`), hint})
   })
 }
 
-/** Docker records the ID of the network's owner. Once that container is gone, only the template of an orphan still names it. */
+/**
+ * Returns the containers that share the network of `owner`. Docker records the owner's ID, so after the owner is
+ * replaced, only their templates still name it.
+ */
 function networkUsers(
   server: Server,
   owner: Container,

@@ -1,7 +1,10 @@
 import {isWithin} from '../paths.js'
 import type {ServerState} from './state.js'
 
-/** Joins the folders of the same name on all disks and pools. `/mnt/user0` does the same without the pools. */
+/**
+ * Unraid's merged view of the same-named folders on all disks and pools. `/mnt/user0` is the same view without the
+ * pools.
+ */
 const SHARES = '/mnt/user'
 const MERGED = ['user', 'user0']
 /** The mount points of the Unassigned Devices plugin, which belong to no share. */
@@ -23,15 +26,15 @@ export function isOnShare(path: string): boolean {
   return split(path) !== undefined
 }
 
-/** True for a path that shows the files of several disks. */
+/** True for a path in one of Unraid's merged views (/mnt/user or /mnt/user0), which show the files of several disks. */
 export function isMerged(path: string): boolean {
   return MERGED.includes(split(path)?.mount ?? '')
 }
 
 /**
- * Returns the mount point of a path on a pool or disk that is not mounted. Unraid keeps /mnt in memory, so files that are written
- * there are lost at the next boot.
- * @param mounted the mount points of the server, which include filesystems that Unraid does not manage
+ * Returns the mount point of the Unraid pool or disk that a path is on, if it is not mounted. Unraid keeps /mnt in RAM,
+ * so files written there would be lost at the next boot.
+ * @param mounted the mount points of the server, including filesystems that Unraid does not manage
  */
 export function missingMount(
   path: string,
@@ -46,7 +49,7 @@ export function missingMount(
   return isManaged || isOther ? undefined : point
 }
 
-/** Returns the mount points of the disks and pools that cannot be mounted, and that may hold files of the paths. */
+/** Returns the mount points of unmountable Unraid disks and pools that may hold files under the given paths. */
 export function unreadableMounts(paths: readonly string[], {disks}: Pick<ServerState, 'disks'>): string[] {
   return disks
     .filter(({fsStatus = ''}) => /^unmountable/i.test(fsStatus))
@@ -54,7 +57,7 @@ export function unreadableMounts(paths: readonly string[], {disks}: Pick<ServerS
     .map(({slot}) => `/mnt/${slot}`)
 }
 
-/** Returns the same path on each disk and pool of a server, and in both merged views. */
+/** Returns the equivalents of a path on each Unraid disk and pool, and in /mnt/user and /mnt/user0. */
 export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): string[] {
   const parts = split(path)
   if (parts === undefined) return [path]
@@ -63,8 +66,9 @@ export function aliasesOf(path: string, {disks}: Pick<ServerState, 'disks'>): st
 }
 
 /**
- * Returns the paths whose files another of the paths shows under a second name, each with that other path. Two disks with the same
- * folder have different files. Of two equal paths, the merged one is kept, because it shows more.
+ * Finds Unraid paths that reach the same files under two names, and maps each duplicate to the path that contains it.
+ * The same folder on two disks is not a duplicate. Of two equivalent paths, the merged one (/mnt/user) is kept, because
+ * it shows more files.
  */
 export function duplicatePaths(paths: readonly string[]): Map<string, string> {
   const rank = (path: string): number => MERGED.toReversed().indexOf(split(path)!.mount)

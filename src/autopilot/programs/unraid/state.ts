@@ -6,23 +6,26 @@ import {parseIni, type IniSection} from './ini.js'
 
 export const STATE_FOLDER = '/var/local/emhttp'
 
-/** Reading these files wakes no disk. `var.ini` also holds the token of the web interface, so only some keys leave the server. */
+/**
+ * Shell script that reads Unraid's state files, which wakes no disk. `var.ini` also holds the web interface's token, so
+ * only selected keys are printed.
+ */
 const READ = `cd ${STATE_FOLDER} 2>/dev/null || exit 0
 grep -sE '^(mdState|fsState|startMode|mdResyncPos|sbSync[A-Za-z0-9]*)=' var.ini; printf '\\0'
 grep -sE '^(\\[|(id|idSb|type|status|numErrors|fsStatus)=)' disks.ini; printf '\\0'`
 
 /** A slot of the array or of a pool that has a disk, or should have one. */
 export interface Disk {
-  /** `parity`, `disk1`, `cache2` */
+  /** Name of the slot, such as `parity`, `disk1` or `cache2`. */
   readonly slot: string
-  /** Model and serial number. */
+  /** The disk's model and serial number. */
   readonly id: string
-  /** `Parity`, `Data`, `Cache` or `Flash`. */
+  /** The disk's role: `Parity`, `Data`, `Cache` or `Flash`. */
   readonly type: string
-  /** `DISK_OK`, `DISK_DSBL` and so on. */
+  /** Unraid's status code for the disk, such as `DISK_OK` or `DISK_DSBL`. */
   readonly status: string
   readonly errors: number
-  /** Absent for parity disks, and for all disks of a pool except the first. */
+  /** Mount status of the disk's filesystem. Absent for parity disks, and for all but the first disk of a pool. */
   readonly fsStatus: string | undefined
 }
 
@@ -48,7 +51,7 @@ export function readServerState(host: RemoteHost | undefined, programs: Programs
   )
 }
 
-/** Parses the texts of `var.ini` and `disks.ini`. Fails with `not-found` if one is missing, or is just being written. */
+/** Parses Unraid's `var.ini` and `disks.ini`. Fails with `not-found` if either is missing or only partly written. */
 export function parseServerState(variablesText: string, disksText: string): Result<ServerState, Failure> {
   const variables = parseIni(variablesText).get('')!
   const slots = [...parseIni(disksText)].filter(([slot]) => slot !== '')
@@ -62,7 +65,8 @@ export function parseServerState(variablesText: string, disksText: string): Resu
   const mode = variables.get('startMode') === 'Maintenance' ? 'in maintenance mode' : 'started'
   return ok({
     array: isStarted ? mode : 'stopped',
-    // The counters in var.ini are useless, because they count an empty second parity slot as a disabled disk.
+    // Read the disks from disks.ini, because the counters in var.ini count an empty second parity slot as a disabled
+    // disk.
     disks: slots.map(([slot, values]) => diskOf(slot, values)).filter((disk) => !isEmptySlot(disk)),
     parityCheck: parityCheckOf(variables),
   })
@@ -80,7 +84,10 @@ function diskOf(slot: string, values: IniSection): Disk {
   }
 }
 
-/** Unraid also marks an unused parity slot as disabled. In a data slot, that status means that the disk is emulated. */
+/**
+ * True for an Unraid slot without a disk. An unused parity slot is marked as disabled, but in a data slot that status
+ * means an emulated disk.
+ */
 function isEmptySlot({id, status, type}: Disk): boolean {
   return status === 'DISK_NP' || (status === 'DISK_NP_DSBL' && type === 'Parity' && id === '')
 }
@@ -94,6 +101,6 @@ function parityCheckOf(variables: IniSection): ParityCheck {
   if (number('sbSynced') === 0) return {state: 'never', errors}
   if (number('sbSyncExit') === CANCELLED) return {state: 'cancelled', errors}
   if (number('sbSyncExit') !== 0) return {state: 'failed', errors}
-  // A check that has just begun has neither a position nor an end.
+  // A parity check that has just started has neither a position nor an end time.
   return {state: number('sbSynced2') === 0 ? 'running' : 'completed', errors}
 }

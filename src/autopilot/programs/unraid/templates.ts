@@ -6,7 +6,10 @@ import type {Programs, RemoteHost} from '../program.js'
 
 export const TEMPLATES = '/boot/config/plugins/dockerMan/templates-user'
 
-/** Prints the path and the text of each template. Like Unraid, it searches subfolders, and skips hidden files. */
+/**
+ * Shell script that prints the path and contents of each Unraid container template. Like Unraid, it searches subfolders
+ * and skips hidden files.
+ */
 const PRINT = `[ -d "$0" ] || exit 0
 find "$0" -type f -name '*.xml' ! -name '.*' -size -1024k -exec sh -c 'for file; do
   printf "%s\\0" "$file" && tr -d "\\000" <"$file" && printf "\\0" || exit
@@ -16,9 +19,9 @@ const IMAGE = /^\w[\w.:/@-]*$/
 
 /** The settings from which Unraid creates a container. */
 export interface Template {
-  /** Relative to `TEMPLATES`. */
+  /** Path of the template file, relative to `TEMPLATES`. */
   readonly file: string
-  /** May contain passwords. */
+  /** The template's XML, which may contain passwords. */
   readonly text: string
   /** The name of the container, which may differ from that of the file. */
   readonly name: string
@@ -43,7 +46,10 @@ export function readTemplates(host: RemoteHost | undefined, programs: Programs):
   })
 }
 
-/** Returns undefined for a text that is not a template. The reason is dropped, because it could quote a password. */
+/**
+ * Parses an Unraid container template. Returns undefined for invalid text, without the parser's error, which could
+ * quote a password.
+ */
 export async function parseTemplate(file: string, text: string): Promise<Template | undefined> {
   const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
   try {
@@ -70,11 +76,14 @@ const resolved = (path: string): string => posix.resolve('/', path)
 export function templateOf(name: string, templates: readonly Template[]): Template | string {
   const [template, second] = templates.filter((candidate) => candidate.name === name)
   if (template === undefined) return `${name} has no valid template in ${TEMPLATES}`
-  // Unraid takes whichever it finds first.
+  // Refuse several templates for one container, because Unraid would use whichever it finds first.
   return second === undefined ? template : `${name} has several templates in ${TEMPLATES}`
 }
 
-/** Returns how a container from the template would differ from one with this image name and these mounts, if it would. */
+/**
+ * Describes how a container created from an Unraid template would differ in image or mounts. Returns undefined if it
+ * would not.
+ */
 export function templateDrift(
   {image, name, paths, text}: Template,
   imageName: string,
@@ -86,7 +95,8 @@ export function templateDrift(
   for (const {destination, source} of mounts.filter(({volume}) => volume === undefined)) {
     const planned = paths.get(resolved(destination)) ?? resolved(source)
     if (planned !== resolved(source)) return `the template of ${name} mounts ${planned} instead of ${source}`
-    // A mount may also come from `ExtraParams`. Those that Unraid adds by itself are not below /mnt.
+    // A mount may also come from the template's `ExtraParams`. Mounts that Unraid adds automatically are never below
+    // /mnt.
     const isMentioned = paths.has(resolved(destination)) || text.includes(destination)
     if (!isMentioned && source.startsWith('/mnt/')) return `the template of ${name} does not mount ${source}`
   }

@@ -15,12 +15,15 @@ import type {Found} from '../kind.js'
 import {libvirt} from '../libvirt.js'
 import {storage} from './storage.js'
 
-/** The programs of Docker and libvirt are always installed, and fail if their service is turned off. */
+/**
+ * Prints whether Docker and VMs are enabled on Unraid. `docker` and `virsh` are always installed there, but fail if
+ * their service is off.
+ */
 const SETTINGS = `cd /boot/config && grep -shE '^(DOCKER_ENABLED|SERVICE|DOMAINDIR)=' docker.cfg domain.cfg; printf '\\0'`
 const DISK_FILES = `virsh --connect qemu:///system --quiet domblklist --domain "$0" --inactive --details |
   sed -n 's|^ *file  *disk  *[^ ]*  *\\(/.*\\)|\\1|p'; printf '\\0'`
 
-/** Returns an Unraid server and everything that runs on it. Fails with `refused` unless its array is started. */
+/** Discovers an Unraid server and the containers and VMs on it. Fails with `refused` if its array is not started. */
 export function discoverServer(name: string, host: RemoteHost | undefined, programs: Programs): Async<Found[]> {
   return safeTry(async function* () {
     const {array} = yield* readServerState(host, programs)
@@ -51,7 +54,7 @@ function dockerServices(server: string, host: RemoteHost | undefined, programs: 
       const containers = applications.find((application) => isPlugin(application, project))?.containers ?? []
       return {name, settings: {compose: folder, project: name}, containers}
     })
-    // Projects that are added later would otherwise be in no backup.
+    // Back up the Compose plugin's projects folder too, so that projects added later are included.
     const isElsewhere = projects.length > 0 && !isWithin(projectsFolder, '/boot')
     const folder = {name: `${server}-compose`, type: 'host', options: {backup_paths: [projectsFolder]}}
     return ok([
@@ -72,7 +75,7 @@ export function dockerService(application: DiscoveredApplication): Found {
     .filter((source) => folder === undefined || !isWithin(source, folder))
   const own = mounts.filter(({source}) => !foreign.includes(posix.resolve(source)))
   const hasAppdata = folder !== undefined || hasData({mounts: own})
-  // A container without appdata keeps its data wherever it writes, whatever that folder is called.
+  // For a container without an appdata mount, treat every writable bind mount as its own data.
   const written = mounts
     .filter(({isReadOnly, type}) => type === 'bind' && !isReadOnly)
     .map(({source}) => posix.resolve(source))
@@ -85,11 +88,14 @@ export function dockerService(application: DiscoveredApplication): Found {
     ...(isStateless && {backup: false}),
     ...(shared.length > 0 && {exclude_mounts: shared}),
   }
-  const note = `not backed up, because it does not look like appdata: ${shared.join(', ')}`
+  const note = `these mounts are not backed up, because they do not look like appdata: ${shared.join(', ')}`
   return {...found, type: 'docker', options, ...(shared.length > 0 && {note})}
 }
 
-/** A deleted VM is restored only into known folders, so those of its disks are recorded now. */
+/**
+ * Discovers the VMs on an Unraid server. Records the folders of their disks now, because a deleted VM can only be
+ * restored into known folders.
+ */
 function virtualMachines(
   server: string,
   domainFolder: string,
@@ -104,7 +110,7 @@ function virtualMachines(
       machines.push({...machine, options: {...machine.options, backup_paths: outermost(folders)}})
     }
 
-    // Unraid keeps its own list of snapshots in libvirt.img, which is mounted there.
+    // Back up /etc/libvirt too: libvirt.img is mounted there, and holds Unraid's own list of snapshots.
     return ok([...machines, {name: `${server}-libvirt`, type: 'host', options: {backup_paths: ['/etc/libvirt']}}])
   })
 }

@@ -31,7 +31,8 @@ export const unraid: ServiceKind = {
   },
   checks: () => [{type: 'unraid'}],
   finder: {
-    // The server finds its own containers and VMs, so the scripts of the other kinds must not run.
+    // Exit the discovery script on Unraid: `discoverServer` finds the containers and VMs, so the scripts of other
+    // service types must not run.
     script: `if [ -f ${STATE_FOLDER}/var.ini ]; then echo "unraid $(uname -n)"; exit; fi`,
     read: (name, address, programs) => discoverServer(name.toLowerCase(), address, programs),
   },
@@ -46,7 +47,9 @@ export const unraid: ServiceKind = {
   platform: {storage, adapt: (kind) => needingArray(kind === compose ? managedDocker : kind)},
 }
 
-/** Docker services, with the templates of Unraid and the projects of its Compose plugin. */
+/**
+ * The `docker` service type on Unraid, which also backs up container templates and the projects of the Compose plugin.
+ */
 const managedDocker: ServiceKind = {
   ...compose,
   ...fromFiles(withUnraidDefinitions(compose.layout!)),
@@ -68,7 +71,10 @@ const managedDocker: ServiceKind = {
   },
 }
 
-/** Shares, containers and VMs exist only while the array is started. */
+/**
+ * Wraps a service type so that it requires a started Unraid array, without which shares, containers and VMs do not
+ * exist.
+ */
 function needingArray(kind: ServiceKind): ServiceKind {
   const {layout, power} = kind
   const files = layout?.hasDiskImages === true ? undefined : layout
@@ -100,7 +106,7 @@ function needingArray(kind: ServiceKind): ServiceKind {
 function serverLimitations(service: ServiceSettings, {programs, settings}: Autopilot): Async<Limitation[]> {
   const onlyHere: Limitation = {
     feature: 'restore',
-    text: 'all backups are stored on its own shares, and would be lost with its array',
+    text: 'all backups are stored on the shares of this Unraid server, and would be lost with its array',
     remedy: 'Add a destination on another machine to backup.copies',
   }
   const isOnlyHere = destinationFolders(service, settings).length === 1 + settings.copies.length

@@ -3,9 +3,9 @@ import {isSystemPath} from '../../programs/docker/compose-project.js'
 import {sharePath} from '../../programs/unraid/shares.js'
 import type {MountedPath, StorageLayout} from '../../settings/platform.js'
 
-/** The folders that hold all shares, or the data of all containers. */
+/** Matches the Unraid folders that hold all shares, or the data of all containers. */
 const OVERVIEW = /^\/mnt(?:\/[^/]+|\/user\/appdata)?$/
-/** Where images usually keep their settings and databases. */
+/** Matches the paths inside a container where Docker images usually keep their settings and databases. */
 const STATE_FOLDER = /^\/(?:config|data\/db|var\/lib\/.+)$/
 
 export const storage: StorageLayout = {
@@ -25,7 +25,7 @@ function isOverview(path: string): boolean {
 }
 
 function isOwnData(application: string, {destination, source}: MountedPath): boolean {
-  // Everything else is in memory, and is rebuilt at each boot.
+  // On Unraid, everything outside /mnt and /boot is in RAM and is rebuilt at each boot.
   if (!/^\/(?:mnt|boot)\//.test(source) || isOverview(source)) return false
   const folders = source.toLowerCase().split('/').slice(2)
   const isNamed = folders.some((folder) => folder.includes('appdata') || folder === application.toLowerCase())

@@ -105,7 +105,9 @@ describe('the databases setting', () => {
     expect(problemsOf({engine: 'postgresql', server: 'db.lan', path: '/srv/db'})).to.deep.equal([
       'databases.0.path cannot be used with server',
     ])
-    expect(problemsOf({engine: 'mongodb', path: '/srv/db'})).to.deep.equal(['databases.0.engine mongodb has no dump'])
+    expect(problemsOf({engine: 'mongodb', path: '/srv/db'})).to.deep.equal([
+      'databases.0.engine mongodb databases cannot be dumped',
+    ])
   })
 })
 

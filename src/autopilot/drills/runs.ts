@@ -52,16 +52,21 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
     const steps = this.autopilot.state.steps(run)
     const [recorded] = this.autopilot.state.runs(1, run)
     return drillReport(
-      drillOf(steps[0]),
+      plannedDrill(steps[0]),
       new Date(recorded?.startedAt ?? 0).toISOString(),
       steps.map((step) => {
         const {endedAt, outcome, result = {}, service, startedAt} = step as Step & {result?: Partial<Practised>}
-        const took = startedAt === undefined || endedAt === undefined ? undefined : (endedAt - startedAt) / 1000
+        const elapsedSeconds =
+          startedAt === undefined || endedAt === undefined ? undefined : (endedAt - startedAt) / 1000
         const message = (result as {readonly message?: string}).message
         return {
           step: service,
           outcome: outcome === 'ok' || outcome === 'failed' ? outcome : 'open',
-          ...defined({seconds: result.seconds ?? took, phases: result.phases, finding: result.finding ?? message}),
+          ...defined({
+            seconds: result.seconds ?? elapsedSeconds,
+            phases: result.phases,
+            finding: result.finding ?? message,
+          }),
         }
       }),
     )
@@ -83,18 +88,18 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
     {ask, ...options}: DrillOptions,
     before: Step,
   ): Promise<Result<Practised, Failure>> {
-    const drill = drillOf(before)
+    const drill = plannedDrill(before)
     if (isManual(name)) {
       const {timing} = this.autopilot
       const started = timing.now()
-      const asked = await ask(name)
-      if (asked.isErr()) return err(asked.error)
-      const {done, finding} = asked.value
+      const answer = await ask(name)
+      if (answer.isErr()) return err(answer.error)
+      const {done, finding} = answer.value
       if (!done) return fail('check-failed', finding ?? 'the manual step could not be completed')
       return ok({drill, seconds: (timing.now() - started) / 1000, ...defined({finding})})
     }
 
-    const service = this.autopilot.settings.services.find((one) => one.name === name)
+    const service = this.autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined)
       return fail('not-found', `service ${name} is no longer in ${this.autopilot.settings.file}`)
     return (await this.autopilot.part(RestoreTests).test(run, service, options)).map(({run: _, ...tested}) => ({
@@ -105,6 +110,6 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
   }
 }
 
-function drillOf(step: Pick<Step, 'result'> | undefined): Planned {
+function plannedDrill(step: Pick<Step, 'result'> | undefined): Planned {
   return (step?.result?.['drill'] as Planned | undefined) ?? {name: 'unknown'}
 }

@@ -60,14 +60,14 @@ function fileText(
   disk: {readonly path: string; readonly bytes: number} | undefined,
   isUsed: boolean,
 ): string {
-  const least = choice === 'chunks' ? chunks : archives
+  const neededBytes = choice === 'chunks' ? chunks : archives
   const condition = choice === 'chunks' && !isUsed ? 'even with restic, ' : ''
-  if (disk !== undefined && least > disk.bytes)
-    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(least)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
-  const room = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
+  if (disk !== undefined && neededBytes > disk.bytes)
+    return `Keep fewer backups of files or use a larger disk: ${condition}they need ${formatSize(neededBytes)}, but ${disk.path} has only ${formatSize(disk.bytes)} available.`
+  const spaceNote = disk === undefined ? '' : `; ${disk.path} has ${formatSize(disk.bytes)} available`
   return choice === 'chunks'
-    ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${room}.`
-    : `Use archives for files: restic would save little space, and archives can be read on any machine${room}.`
+    ? `${isUsed ? 'Keep' : 'Use'} restic for files: it needs ${formatSize(chunks)} instead of ${formatSize(archives)}${spaceNote}.`
+    : `Use archives for files: restic would save little space, and archives can be read on any machine${spaceNote}.`
 }
 
 function guestText(choice: Choice, [archives, chunks]: readonly [number, number], isUsed: boolean): string {

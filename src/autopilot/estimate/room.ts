@@ -27,22 +27,22 @@ interface Placed extends Methods {
 
 /** Compares the space that guest backups will need with the space available on each storage. */
 export function roomOn(storages: readonly NodeStorage[], estimates: readonly Placed[]): StorageRoom[] {
-  const rooms = new Map<string, StorageRoom>()
+  const capacities = new Map<string, StorageRoom>()
   for (const {backups, pbs, place, vzdump} of estimates) {
     const found = storages.find(({node, storage}) => storage === place?.storage && node === place.node)
     const use = found?.type === 'pbs' ? pbs : vzdump
     if (found?.totalBytes === undefined || use === undefined) continue
     const {node, shared, storage, totalBytes, usedBytes = 0} = found
     const key = shared ? storage : `${node}/${storage}`
-    const known = rooms.get(key) ?? {neededBytes: 0, availableBytes: totalBytes - usedBytes}
+    const known = capacities.get(key) ?? {neededBytes: 0, availableBytes: totalBytes - usedBytes}
     const neededBytes = known.neededBytes + use.fullBytes
     const availableBytes = known.availableBytes + (backups.now > 0 ? use.nowBytes : 0)
     const missingBytes = neededBytes - availableBytes
     const where = {storage, ...(!shared && {node})}
-    rooms.set(key, {...where, neededBytes, availableBytes, ...(missingBytes > 0 && {missingBytes})})
+    capacities.set(key, {...where, neededBytes, availableBytes, ...(missingBytes > 0 && {missingBytes})})
   }
 
-  return [...rooms.values()]
+  return [...capacities.values()]
 }
 
 /** Returns `nas` for a shared storage, and `local on pve1` for the storage of one node. */
@@ -51,8 +51,8 @@ export function storageLabel({node, storage}: StorageRoom): string {
 }
 
 /** Formats the warning that a storage is too small for the backups. */
-export function lackText(room: StorageRoom): string {
-  const {availableBytes, missingBytes = 0, neededBytes} = room
-  const where = storageLabel(room)
+export function lackText(capacity: StorageRoom): string {
+  const {availableBytes, missingBytes = 0, neededBytes} = capacity
+  const where = storageLabel(capacity)
   return `The backups will not fit on storage ${where}: they will need about ${formatSize(neededBytes)}, but only ${formatSize(availableBytes)} is available (${formatSize(missingBytes)} short). Keep fewer backups, or use a larger storage.`
 }

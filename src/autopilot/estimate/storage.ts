@@ -79,8 +79,8 @@ export class StorageEstimates {
       backend,
       server && 'pbs',
     ])
-    const lacks = rooms.flatMap((room) => (room.missingBytes === undefined ? [] : lackText(room)))
-    const texts = [...lacks, ...(advice === undefined ? [] : [advice.text])]
+    const shortages = rooms.flatMap((capacity) => (capacity.missingBytes === undefined ? [] : lackText(capacity)))
+    const texts = [...shortages, ...(advice === undefined ? [] : [advice.text])]
     return {
       results,
       total,

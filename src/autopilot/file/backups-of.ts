@@ -15,7 +15,7 @@ const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
  * Minimum number of backups that `retention_days` keeps, so that a long series of failed backups cannot expire them
  * all.
  */
-const LEAST_KEPT = 3
+const MIN_KEPT = 3
 
 export function backupOf(raw: RawBackup, reading: Reading): BackupSettings {
   const {direct_storage: direct, proxmox_backup_server: server} = raw
@@ -50,7 +50,7 @@ function backendOf({backend, repository}: RawBackup): BackupSettings['backend'] 
 function retentionOf({retention, retention_days: days}: RawBackup): Retention {
   if (retention !== undefined)
     return defined(Object.fromEntries(KEEP_RULES.map((rule) => [rule, retention[`keep_${rule}`]])))
-  return days === undefined ? DEFAULT_RETENTION : {last: LEAST_KEPT, daily: days}
+  return days === undefined ? DEFAULT_RETENTION : {last: MIN_KEPT, daily: days}
 }
 
 /** The keys of `backup` that copy destinations inherit unless they set their own value. */
@@ -59,13 +59,13 @@ const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] 
 /** Returns the copy destinations from `backup.copies`, `backup.destinations` and the sync jobs. */
 export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[] {
   const {copies = [], destinations = []} = raw
-  const others = destinations.map(({name, path, type, ...one}, at): RawCopy => ({
+  const others = destinations.map(({name, path, type, ...settings}, at): RawCopy => ({
     name: name ?? (destinations.findIndex((other) => other.type === type) === at ? type : `${type}-${at + 1}`),
     ...defined({root: path}),
-    ...one,
+    ...settings,
   }))
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
-  const made = [...copies, ...others].map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
+  const copied = [...copies, ...others].map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
     name,
     prune: prune !== false && immutable !== true,
     ...defined({schedule, location: place}),
@@ -85,7 +85,7 @@ export function copiesOf(raw: RawBackup, reading: Reading): DestinationSettings[
     ...defined({location: place}),
     backup: backupOf({proxmox_backup_server: target}, reading),
   }))
-  return [...made, ...synced]
+  return [...copied, ...synced]
 }
 
 function syncJobs({proxmox_backup_server: source}: RawBackup) {
@@ -107,21 +107,21 @@ const RESTIC_KEYS = /^(?:repository|environment_file)/
 /** Returns the keys of `backup` that have no effect because of other settings, each with the reason. */
 export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
-  const ofJobs = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
+  const syncJobKeys = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
     Object.keys(job)
       .filter((key) => !SYNC_KEYS.test(key))
       .map((key) => [`backup.proxmox_backup_server.sync_jobs.${at}.${key}`, 'set it on the backup server'] as const),
   )
   const own = Object.keys(raw).flatMap((key) => {
-    const why =
+    const reason =
       !isRestic && RESTIC_KEYS.test(key)
         ? 'it requires backend: restic'
         : key === 'retention_days' && raw.retention !== undefined
           ? 'backup.retention overrides it'
           : undefined
-    return why === undefined ? [] : [[`backup.${key}`, why] as const]
+    return reason === undefined ? [] : [[`backup.${key}`, reason] as const]
   })
-  return [...own, ...ofJobs]
+  return [...own, ...syncJobKeys]
 }
 
 /**
@@ -132,7 +132,7 @@ export function syncCommands(raw: RawBackup = {}): string[] {
   const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}
   return syncJobs(raw).map(({name, schedule, target}, index) => {
     const id = `homelab-${index + 1}`
-    const there = [
+    const serverCommands = [
       ['remote', 'create', id, '--host', server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD'],
       [
         'sync-job',
@@ -148,7 +148,7 @@ export function syncCommands(raw: RawBackup = {}): string[] {
         schedule,
       ],
     ].map((words) => shellLine(['proxmox-backup-manager', ...words]))
-    const here = shellLine([
+    const clusterCommand = shellLine([
       'homelab',
       'proxmox',
       'storage',
@@ -162,6 +162,6 @@ export function syncCommands(raw: RawBackup = {}): string[] {
       '--username',
       'USER@pbs',
     ])
-    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server. Run once on ${target.server}: ${there.join(' && ')}. To let the autopilot see the copies, add that server to the cluster: ${here}`
+    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server. Run once on ${target.server}: ${serverCommands.join(' && ')}. To let the autopilot see the copies, add that server to the cluster: ${clusterCommand}`
   })
 }

@@ -22,7 +22,7 @@ const SECRETS = [...new Set(['password', 'repository_password', ...CHANNEL_SECRE
 export function checkFile(value: unknown): Finding[] {
   const file = fieldsOf(value)
   const global = fieldsOf(file['global'])
-  const twice = Object.keys(global)
+  const duplicates = Object.keys(global)
     .filter((key) => key in file)
     .map((key): Finding => ({
       path: ['global', key],
@@ -30,7 +30,7 @@ export function checkFile(value: unknown): Finding[] {
       remedy: `keep one of the two`,
     }))
   return [
-    ...twice,
+    ...duplicates,
     ...shortFormFindings({...global, ...file}, 'hypervisor_host' in file ? [] : ['global']),
     ...secretFindings(file, []),
     ...variableFindings(file, []),
@@ -39,7 +39,7 @@ export function checkFile(value: unknown): Finding[] {
       {at: ['global'], part: global},
     ].flatMap(({at, part}) => [
       ...listOf(part['services']).flatMap((service, index) => checkService(service, [...at, 'services', index])),
-      ...twiceUpdated(listOf(part['services']).map(fieldsOf), at),
+      ...duplicateUpdates(listOf(part['services']).map(fieldsOf), at),
       ...listOf(part['notifications']).flatMap((channel, index) =>
         checkChannel(fieldsOf(channel), [...at, 'notifications', index]),
       ),
@@ -56,10 +56,10 @@ function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Findin
 }
 
 /** Finds guests that two services update. Rolling back one service's update would also roll back the other's. */
-function twiceUpdated(services: readonly Fields[], at: readonly PropertyKey[]): Finding[] {
+function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[]): Finding[] {
   return services.flatMap((service, index) => {
     const {update, vmid} = service
-    const first = services.find((one) => one['vmid'] === vmid && one['update'] !== undefined)
+    const first = services.find((other) => other['vmid'] === vmid && other['update'] !== undefined)
     return vmid === undefined || update === undefined || first === service
       ? []
       : [
@@ -75,7 +75,7 @@ function twiceUpdated(services: readonly Fields[], at: readonly PropertyKey[]): 
 export function checkService(value: unknown, at: readonly PropertyKey[] = []): Finding[] {
   const {type} = fieldsOf(value)
   const service: Fields = withoutPreset(fieldsOf(value))
-  const kind = SERVICES.find((one) => one.type === service['type'])
+  const kind = SERVICES.find((candidate) => candidate.type === service['type'])
   if (kind === undefined) return []
   const findings: Finding[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
@@ -93,15 +93,15 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   const needsPlugin = 'plugin' in kind.settings
   if (needsPlugin && !('plugin' in service)) findings.push({path: [...at, 'plugin'], ...noPlugin})
   const users = [
-    {user: fieldsOf(service['update']), place: ['update']},
+    {user: fieldsOf(service['update']), location: ['update']},
     ...listOf(service['health_checks']).map((check, index) => ({
       user: fieldsOf(check),
-      place: ['health_checks', index],
+      location: ['health_checks', index],
     })),
   ]
-  for (const {place, user} of users) {
+  for (const {location, user} of users) {
     if ([user['type'], user['strategy']].includes('plugin') && !('plugin' in user) && !('plugin' in service))
-      findings.push({path: [...at, ...place, 'plugin'], ...noPlugin})
+      findings.push({path: [...at, ...location, 'plugin'], ...noPlugin})
   }
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
@@ -205,7 +205,8 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
  */
 function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
   const {format = channel['type'], type} = channel
-  const kind = CHANNELS.find((one) => one.type === format) ?? CHANNELS.find((one) => one.type === type)
+  const kind =
+    CHANNELS.find((candidate) => candidate.type === format) ?? CHANNELS.find((candidate) => candidate.type === type)
   return Object.entries(kind?.settings ?? {}).flatMap(([name, setting]) => {
     const sources = [name, ...SECRET_SOURCES.map((source) => `${name}_${source}`)]
     if (isSecret(setting)) {

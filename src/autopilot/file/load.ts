@@ -92,14 +92,14 @@ export function writeAutopilotFile(
   const before = existingText(file)
   if (before === text) return undefined
   const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
-  const former = before === undefined ? undefined : `${file}.${time}Z.bak`
-  if (former !== undefined) {
-    fs.copyFileSync(file, former)
-    fs.chmodSync(former, 0o600)
+  const backupFile = before === undefined ? undefined : `${file}.${time}Z.bak`
+  if (backupFile !== undefined) {
+    fs.copyFileSync(file, backupFile)
+    fs.chmodSync(backupFile, 0o600)
   }
 
   replaceFile(file, text, unique())
-  return former
+  return backupFile
 }
 
 /** Returns the contents of a config file, or undefined if the file does not exist. */
@@ -139,7 +139,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     )
   // Skip the permission check for text that is not saved yet, because saving sets safe permissions.
   const main = parse(checkFile).andThen((raw) =>
-    options.text === undefined ? secretly(file.value, raw, environment) : ok(raw),
+    options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
   )
   const more = serviceFiles(source.value).map((copy) => {
     const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
@@ -168,15 +168,18 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   // With `guests: all`, unknown service names are only warnings: deleting a guest must not make the config file
   // invalid.
   const areAll = settings.guests === undefined
-  const twice = repeated(settings.services.map(({name}) => name))
+  const duplicateServices = duplicates(settings.services.map(({name}) => name))
   // The primary destination is named `backup`, so no copy destination may use that name.
-  const places = repeated(['backup', ...settings.copies.map(({name}) => name)])
+  const duplicateDestinations = duplicates(['backup', ...settings.copies.map(({name}) => name)])
   const top = {...main.value.global, ...main.value}
   const written = [...(top.services ?? []), ...more.flatMap((services) => services.unwrapOr([]))]
-  const crossed = [
+  const crossFileProblems = [
     ...esxiProblems(top.esxi_hosts ?? [], written),
-    ...twice.map((name) => ({message: `there are two services named ${name}`, remedy: remedyForTwo(name, options)})),
-    ...places.map((name) => ({
+    ...duplicateServices.map((name) => ({
+      message: `there are two services named ${name}`,
+      remedy: duplicateNameRemedy(name, options),
+    })),
+    ...duplicateDestinations.map((name) => ({
       message: `there are two destinations named ${name}`,
       remedy: 'rename one of them in backup.copies',
     })),
@@ -184,14 +187,14 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
       message,
       remedy: 'correct depends_on',
     })),
-    ...(areAll ? uncopied(settings) : []).map((message) => ({message, remedy: 'correct backup.copies'})),
+    ...(areAll ? copyProblems(settings) : []).map((message) => ({message, remedy: 'correct backup.copies'})),
   ]
   const list = [...(main.value.drills === undefined ? ['global'] : []), 'drills']
-  const drills = drillProblems(settings, areAll).map((one) => ({...one, path: [...list, ...one.path]}))
+  const drills = drillProblems(settings, areAll).map((problem) => ({...problem, path: [...list, ...problem.path]}))
   // Parse the config file again to report the drill problems, because only the parser knows their line numbers.
   const located = drills.length === 0 ? undefined : parse(() => drills)
   const all = [
-    ...crossed.map((one): Problem => ({file: file.value, ...one})),
+    ...crossFileProblems.map((problem): Problem => ({file: file.value, ...problem})),
     ...(located?.isErr() === true ? located.error : []),
   ]
   if (all.length > 0) return err(invalid(all))
@@ -199,32 +202,32 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   if (areAll || guests === undefined) return ok(settings)
   const unknown = dependencyProblems(settings.monitoring.services)
   const unused = unusedExcept(guests, top)
-  return ok({...settings, warnings: [...settings.warnings, ...unknown, ...uncopied(settings), ...unused]})
+  return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
 }
 
 /** Finds copy settings that would never produce a copy, for example because a service was renamed. */
-function uncopied({copies, services, skipped}: AutopilotSettings): string[] {
-  return copies.flatMap((place) => {
-    const {repository, root, server, storage} = place.backup
+function copyProblems({copies, services, skipped}: AutopilotSettings): string[] {
+  return copies.flatMap((destination) => {
+    const {repository, root, server, storage} = destination.backup
     if ((repository ?? root ?? server ?? storage) === undefined)
-      return [`the destination ${place.name} has no root, repository or storage`]
-    return (place.services ?? []).flatMap((name) => {
+      return [`the destination ${destination.name} has no root, repository or storage`]
+    return (destination.services ?? []).flatMap((name) => {
       const service = services.find((other) => other.name === name)
       if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
-        return [`the destination ${place.name} lists ${name}, which is not a service`]
-      const isPossible = service?.backup !== true || copyTargets({copies: [place]}, [service]).length > 0
+        return [`the destination ${destination.name} lists ${name}, which is not a service`]
+      const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
       return isPossible
         ? []
-        : [`the destination ${place.name} lists ${name}, but a Proxmox storage can only hold guest backups`]
+        : [`the destination ${destination.name} lists ${name}, but a Proxmox storage can only hold guest backups`]
     })
   })
 }
 
-function repeated(names: readonly string[]): string[] {
+function duplicates(names: readonly string[]): string[] {
   return names.filter((name, index) => names.indexOf(name) !== index)
 }
 
-function remedyForTwo(name: string, {guests = []}: AutopilotOptions): string {
+function duplicateNameRemedy(name: string, {guests = []}: AutopilotOptions): string {
   const guest = guests.find(({isGone, service}) => service === name && !isGone)
   return guest === undefined
     ? 'rename one of them'
@@ -250,20 +253,22 @@ export function findAutopilotFile(
 ): Result<string, Failure> {
   const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
   if (named !== undefined) return ok(path.resolve(environment.cwd, named))
-  const here = path.join(environment.cwd, AUTOPILOT_FILE)
+  const projectFile = path.join(environment.cwd, AUTOPILOT_FILE)
   const own = newAutopilotFile(environment, undefined)
-  const isThere = isFile(here) && here !== own
-  if (isThere && approvedDigest(here, environment) !== undefined) return ok(here)
+  const hasProjectFile = isFile(projectFile) && projectFile !== own
+  if (hasProjectFile && approvedDigest(projectFile, environment) !== undefined) return ok(projectFile)
   const found = [own, path.join(SYSTEM_FOLDER, AUTOPILOT_FILE), existingText(recoveryPointer(environment)) ?? ''].find(
     (candidate) => fs.existsSync(candidate),
   )
   if (found === undefined) {
-    return isThere
-      ? fail('not-found', `${here} is not approved yet`, {hint: `To use it: homelab config trust ${shellWord(here)}`})
+    return hasProjectFile
+      ? fail('not-found', `${projectFile} is not approved yet`, {
+          hint: `To use it: homelab config trust ${shellWord(projectFile)}`,
+        })
       : fail('not-found', 'no autopilot config file found', {hint: 'To create one: homelab autopilot init'})
   }
 
-  if (isThere) onUnapproved(here)
+  if (hasProjectFile) onUnapproved(projectFile)
   return ok(found)
 }
 
@@ -304,7 +309,7 @@ function read(file: string, source: string, {uid}: AppEnvironment): Result<strin
   }
 }
 
-function secretly<T>(file: string, value: T, {uid}: AppEnvironment): Result<T, Problem[]> {
+function checkSecretPermissions<T>(file: string, value: T, {uid}: AppEnvironment): Result<T, Problem[]> {
   const open = holdsPlainSecret(value) && fs.existsSync(file) ? guardSecretFile(file, uid) : []
   return open.length > 0 ? err(open) : ok(value)
 }

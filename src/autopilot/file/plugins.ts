@@ -44,15 +44,15 @@ export function pluginOf(
 function findPlugin(name: string, {approved, file, uid}: Project): Result<string, Failure> {
   const beside = (config: string): string => path.join(path.dirname(config), FOLDER, name)
   return (approved?.locate() ?? ok(file)).andThen((source) => {
-    if (problemsOf(beside(source), uid).length === 0) return ok(fs.realpathSync(beside(source)))
+    if (pluginFileProblems(beside(source), uid).length === 0) return ok(fs.realpathSync(beside(source)))
     // Report problems for the original plugin file, because the user cannot edit the approved copy.
-    const problems = problemsOf(beside(file), uid)
+    const problems = pluginFileProblems(beside(file), uid)
     return err(problems.length === 0 ? changedSinceApproval(file) : invalid(problems))
   })
 }
 
 /** Checks that other users cannot change the plugin. The file may be a link, so both its folder and the target are checked. */
-function problemsOf(file: string, uid: number | undefined): Problem[] {
+function pluginFileProblems(file: string, uid: number | undefined): Problem[] {
   if (!fs.existsSync(file)) return [{file, message: 'does not exist', remedy: 'create it, or correct its name'}]
   const problems = [...guardFolder(path.dirname(file), uid), ...guardFile(file, uid)]
   if (problems.length > 0) return problems.slice(0, 1)

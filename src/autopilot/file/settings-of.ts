@@ -84,7 +84,7 @@ export function autopilotSettings(
     ...guests.unlisted.map((guest) => serviceFor(guest)),
   ]
   const enabled = services
-    .filter((one) => one.enabled !== false)
+    .filter((service) => service.enabled !== false)
     .map((service) => ({
       ...serviceOf(service, raw.backup, reading),
       ...knownOf(service.name, guests.unlisted),
@@ -106,7 +106,7 @@ export function autopilotSettings(
     deploy: {...DEPLOY_DEFAULTS, ...raw.deploy},
     timeZone: raw.timezone ?? reading.timeZone,
     environment: raw.environment ?? [],
-    programMs: msOf(raw.program_timeout, 12 * HOUR_MS),
+    programMs: durationMs(raw.program_timeout, 12 * HOUR_MS),
     backup,
     hasSystemFiles: raw.backup?.system_files ?? false,
     isExportEnabled: raw.backup?.export_cluster ?? true,
@@ -119,50 +119,50 @@ export function autopilotSettings(
     updates: {
       mode: updates?.mode ?? 'report',
       schedule: updates?.schedule ?? DEFAULT_UPDATE_SCHEDULE,
-      windowMs: msOf(updates?.window, 2 * HOUR_MS),
-      keepMs: msOf(updates?.keep_snapshot, 24 * HOUR_MS),
-      minAgeMs: msOf(updates?.min_age, 0),
-      securityMinAgeMs: msOf(updates?.security_min_age, 0),
+      windowMs: durationMs(updates?.window, 2 * HOUR_MS),
+      keepMs: durationMs(updates?.keep_snapshot, 24 * HOUR_MS),
+      minAgeMs: durationMs(updates?.min_age, 0),
+      securityMinAgeMs: durationMs(updates?.security_min_age, 0),
     },
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
-    cooldownMs: msOf(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
+    cooldownMs: durationMs(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
     channels: named(raw.notifications ?? []).map(([name, channel]) => channelOf(name, channel, reading)),
     ...(raw.guests !== undefined && {guests: {listed, isLeftOut: leftOut(raw.except)}}),
     services: enabled,
     skipped: listed.filter((_, index) => own[index]?.enabled === false),
     drills: drillsOf(raw.drills, services, enabled),
     warnings: [
-      ...withoutEffect(raw),
-      ...services.flatMap((service) => withoutEffectIn(service)),
-      ...enabled.flatMap((service) => untestable(service)),
+      ...ignoredKeyWarnings(raw),
+      ...services.flatMap((service) => ignoredServiceKeyWarnings(service)),
+      ...enabled.flatMap((service) => untestableCheckWarnings(service)),
       ...syncCommands(raw.backup),
-      ...withoutFolder(backup, enabled),
+      ...missingFolderWarnings(backup, enabled),
     ],
   }
 }
 
 /** Warns if services have files to back up but neither `backup.root` nor `backup.repository` is set. */
-function withoutFolder({repository, root}: BackupSettings, services: readonly ServiceSettings[]): string[] {
+function missingFolderWarnings({repository, root}: BackupSettings, services: readonly ServiceSettings[]): string[] {
   const names = services.filter((service) => service.backup && !isInCluster(service)).map(({name}) => name)
   if (names.length === 0 || root !== undefined || repository !== undefined) return []
   return [`${names.join(', ')} cannot be backed up without a destination folder: set backup.root, e.g. /mnt/backups`]
 }
 
 /** Returns a warning for each `restore_testing` health check that cannot run against the restored service. */
-function untestable(service: ServiceSettings): string[] {
+function untestableCheckWarnings(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
-    const why = isInCluster(service)
+    const reason = isInCluster(service)
       ? insideCheck(check) === undefined && 'it cannot run inside a guest without a network'
       : compose === undefined
         ? 'a restore test of files only compares their contents'
         : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
-    return why === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${why}`
+    return reason === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${reason}`
   })
 }
 
 /** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
-const WITHOUT_EFFECT: readonly (readonly [path: string, why: string])[] = [
+const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
   ['hypervisor.cluster.name', 'the name is read from the cluster'],
   ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
@@ -186,25 +186,25 @@ const WITHOUT_EFFECT: readonly (readonly [path: string, why: string])[] = [
   ['backup.restore_testing.notifications.include_rto_metrics', 'notifications always include the restore time'],
 ]
 
-function withoutEffect(raw: LongForm): string[] {
+function ignoredKeyWarnings(raw: LongForm): string[] {
   const {cluster, host, ...login} = raw.hypervisor ?? {}
   const isContext = host === undefined && (cluster?.nodes ?? []).length === 0
-  const lonely = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
+  const unusedLoginKeys = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
   return [
-    ...WITHOUT_EFFECT,
-    ...lonely.map((key) => [`hypervisor.${key}`, 'it requires hypervisor.host'] as const),
+    ...IGNORED_KEYS,
+    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'it requires hypervisor.host'] as const),
     ...uselessKeys(raw.backup),
     ...(raw.guests === undefined ? [['except', 'it requires guests: all'] as const] : []),
-  ].flatMap(([path, why]) => {
+  ].flatMap(([path, reason]) => {
     const value = path
       .split('.')
       .reduce<unknown>((part, key) => (part as Readonly<Record<string, unknown>> | undefined)?.[key], raw)
-    return value === undefined ? [] : [`${path} has no effect: ${why}`]
+    return value === undefined ? [] : [`${path} has no effect: ${reason}`]
   })
 }
 
 /** The update settings that only some strategies use, with these strategies. */
-const OWN_SETTINGS: readonly (readonly [string, readonly unknown[]])[] = [
+const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['command', ['script']],
   ['check', ['script', 'helper-script']],
   ['undo', ['script']],
@@ -214,9 +214,9 @@ const OWN_SETTINGS: readonly (readonly [string, readonly unknown[]])[] = [
   ['backup', ['compose', 'unraid']],
 ]
 
-function withoutEffectIn({name, type, ...service}: RawService): string[] {
+function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string[] {
   const update = service.update as Readonly<Record<string, unknown>> | undefined
-  const foreign = OWN_SETTINGS.flatMap(([key, strategies]) =>
+  const foreign = STRATEGY_KEYS.flatMap(([key, strategies]) =>
     update?.[key] === undefined || strategies.includes(update['strategy']) ? [] : key,
   )
   return [
@@ -241,7 +241,7 @@ function monitoringOf(
   services: readonly RawService[],
   reading: Reading,
 ): Omit<MonitoringSettings, 'cluster'> {
-  const timeoutMs = msOf(raw.timeout, DEFAULT_TIMEOUT_MS)
+  const timeoutMs = durationMs(raw.timeout, DEFAULT_TIMEOUT_MS)
   const enabled = services
     .filter((service) => service.enabled !== false)
     .map((service) => {
@@ -258,7 +258,7 @@ function monitoringOf(
       const dependsOn = service.dependsOn.filter((name) => !unknown.has(name))
       return {...service, dependsOn, ...(unchecked.length > 0 && {uncheckedDependencies: unchecked})}
     }),
-    intervalMs: msOf(raw.interval, 60_000),
+    intervalMs: durationMs(raw.interval, 60_000),
     failureThreshold: raw.failure_threshold ?? 3,
     successThreshold: raw.success_threshold ?? 1,
     uplink: (raw.uplink ?? DEFAULT_UPLINK).map((text) => {
@@ -268,13 +268,13 @@ function monitoringOf(
     }),
     maintenance: (raw.maintenance ?? []).map(({duration, schedule, services}) => ({
       schedule,
-      durationMs: msOf(duration, 0),
+      durationMs: durationMs(duration, 0),
       ...(services !== undefined && {services: [services].flat()}),
     })),
   }
 }
 
-function msOf(duration: string | undefined, otherwise: number): number {
+function durationMs(duration: string | undefined, otherwise: number): number {
   return parseDuration(duration ?? '').unwrapOr(otherwise)
 }
 
@@ -308,7 +308,7 @@ function checkOf(
 ): HealthCheck {
   const {reading, service} = defaults
   const kind = kindOfCheck({type})
-  const timeoutMs = msOf(timeout, defaults.timeoutMs)
+  const timeoutMs = durationMs(timeout, defaults.timeoutMs)
   const own = kind.read?.(settings, {
     name: service.name,
     hostOf: (host) => defined({host: host === undefined ? defaults.host : hostOf(host)}),
@@ -324,7 +324,7 @@ function ownPlugin(raw: RawService, reading: Reading): Plugin | undefined {
 function databaseOf(raw: RawDatabase, reading: Reading): DeclaredDatabase {
   const {database, engine, image, path, port, server, user} = raw
   const password = secretOf(raw, 'password', reading)
-  return {engine, ...defined({path: path && trimmed(path), server, port, user, password, database, image})}
+  return {engine, ...defined({path: path && normalizePath(path), server, port, user, password, database, image})}
 }
 
 function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Reading): ServiceSettings {
@@ -335,12 +335,12 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Read
     name,
     type,
     backup: raw.backup ?? backup?.enabled ?? true,
-    paths: paths.map((folder) => trimmed(folder)),
+    paths: paths.map((folder) => normalizePath(folder)),
     ...kindOf(raw).read?.(raw),
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
-    ...(raw.max_age !== undefined && {maxAgeMs: msOf(raw.max_age, 0)}),
-    ...(backup?.command_timeout !== undefined && {commandMs: msOf(backup.command_timeout, HOUR_MS)}),
+    ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
+    ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),
     // Strip trailing slashes from exclude patterns. With a slash, the folder would have to be opened, which often fails
     // (lost+found).
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
@@ -396,11 +396,15 @@ function drillsOf(
   const stored = enabled.filter(({backup}) => backup).map(({name}) => name)
   return drills.map(({name, steps = [{restore: 'all'}], target}) => ({
     name,
-    ...(target !== undefined && {targetMs: msOf(target, 0)}),
+    ...(target !== undefined && {targetMs: durationMs(target, 0)}),
     steps: steps.map((step) => {
       if (typeof step === 'string') return step
-      const named = [step.restore].flat().flatMap((one) => (one === 'all' ? stored : one))
-      return {restore: inDependencyOrder(named, needs).filter((one) => stored.includes(one) || named.includes(one))}
+      const named = [step.restore].flat().flatMap((selected) => (selected === 'all' ? stored : selected))
+      return {
+        restore: inDependencyOrder(named, needs).filter(
+          (service) => stored.includes(service) || named.includes(service),
+        ),
+      }
     }),
   }))
 }
@@ -409,14 +413,14 @@ function drillsOf(
  * Normalizes a path by removing trailing slashes and `..`, because tar would otherwise restore files to a different
  * path.
  */
-function trimmed(text: string): string {
+function normalizePath(text: string): string {
   return path.posix.resolve(text)
 }
 
 function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
   return {
-    ...(age !== undefined && {minAgeMs: msOf(age, 0)}),
-    ...(securityAge !== undefined && {securityMinAgeMs: msOf(securityAge, 0)}),
+    ...(age !== undefined && {minAgeMs: durationMs(age, 0)}),
+    ...(securityAge !== undefined && {securityMinAgeMs: durationMs(securityAge, 0)}),
   }
 }
 
@@ -456,7 +460,7 @@ function channelOf(
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
   // A channel that receives backup failures must also receive alerts about suspected data loss.
   if (on.has('backup_failed')) on.add('backup_notice')
-  const kind = CHANNELS.find((one) => one.type === type)!
+  const kind = CHANNELS.find((candidate) => candidate.type === type)!
   const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {
     const read = isSecret(setting) ? secretOf(settings, key, reading) : undefined
     return read === undefined ? [] : [[key, read] as const]

@@ -56,7 +56,7 @@ const MAX_WAIT_MS = 20 * 60_000
 /** How long an upgrade waits for running tasks, such as backups, before it changes anything. */
 const MAX_TASKS_MS = 4 * 3_600_000
 const PREFIX = monitored('node').name
-const CAREFUL: UpgradeRules = {
+const DEFAULT_RULES: UpgradeRules = {
   allowQuorumLoss: false,
   withoutBackups: false,
   shutDownBlocked: false,
@@ -96,13 +96,17 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     if (locked.isErr()) return locked
     state.unlock('', ALL_NODES)
     const names = nodes.map((node) => upgradeTarget(node).name)
-    const begun = interruptedSteps(state, this.kind, names).find(({result}) => result?.['phase'] !== 'check')
-    if (begun === undefined) return ok(undefined)
-    const {phase} = begun.result as unknown as UpgradeProgress
-    return fail('refused', `run ${begun.run} has not finished the upgrade of ${begun.service.slice(PREFIX.length)}`, {
-      hint: `${STANDING[phase]}. To continue: homelab autopilot resume ${begun.run}`,
-      details: {run: begun.run},
-    })
+    const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.['phase'] !== 'check')
+    if (interrupted === undefined) return ok(undefined)
+    const {phase} = interrupted.result as unknown as UpgradeProgress
+    return fail(
+      'refused',
+      `run ${interrupted.run} has not finished the upgrade of ${interrupted.service.slice(PREFIX.length)}`,
+      {
+        hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
+        details: {run: interrupted.run},
+      },
+    )
   }
 
   protected targets(names: readonly string[]): Result<readonly UpgradeTarget[], Failure> {
@@ -144,13 +148,13 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
   ): Promise<Result<UpgradedNode, Failure>> {
     const {nodes} = this
     const {state, timing} = this.autopilot
-    const {phase = 'check', rules = CAREFUL, ...before} = (result ?? {}) as Partial<UpgradeProgress>
+    const {phase = 'check', rules = DEFAULT_RULES, ...before} = (result ?? {}) as Partial<UpgradeProgress>
     let progress: UpgradeProgress = {phase, rules, ...progressOf(before)}
-    const say = (text: string): void => onPhase?.(`${node}: ${text}`)
+    const reportPhase = (text: string): void => onPhase?.(`${node}: ${text}`)
     const enter = (change: Partial<UpgradeProgress>, text: string): void => {
       progress = {...progress, ...change}
       state.setProgress(run, name, progress)
-      say(text)
+      reportPhase(text)
     }
 
     const stop = (failed: Failure): Result<never, Failure> => {
@@ -158,11 +162,11 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
     }
     if (progress.phase === 'check') {
-      say('check for updates')
+      reportPhase('check for updates')
       const updates = await nodes.available(node)
       if (updates.isErr()) return stop(updates.error)
       const warnings = leftTexts(updates.value)
-      progress = {...progress, updates: updates.value.filter((one) => isInstallable(one)), warnings}
+      progress = {...progress, updates: updates.value.filter((update) => isInstallable(update)), warnings}
     }
 
     let requested = false
@@ -173,9 +177,9 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
       if (next.isErr()) return stop(next.error)
       const step = next.value
       if ('waitFor' in step) {
-        say(`wait for ${step.waitFor}`)
-        const late = lateFailure(step, timing.now() - waiting, progress.phase)
-        if (late !== undefined) return stop(late)
+        reportPhase(`wait for ${step.waitFor}`)
+        const timedOut = timeoutFailure(step, timing.now() - waiting, progress.phase)
+        if (timedOut !== undefined) return stop(timedOut)
         await timing.sleep(POLL_MS, signal)
         continue
       }
@@ -192,17 +196,22 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
         }
 
         case 'install': {
-          say('install updates')
+          reportPhase('install updates')
           const applied = await nodes.install(node, run)
           // Record what was actually installed: another process or an earlier attempt may have installed some of the
           // updates.
-          const made = applied.match(
-            (one) => one.updates ?? updates,
+          const newlyInstalled = applied.match(
+            (outcome) => outcome.updates ?? updates,
             ({details}) => (details?.['updates'] ?? []) as readonly AvailableUpdate[],
           )
-          const change = {installed: [...installed, ...made], ...(applied.isOk() && {warnings: applied.value.warnings})}
-          if (applied.isOk()) enter({...change, phase: 'installed'}, `installed ${counted(made.length, 'update')}`)
-          else if (made.length > 0) enter(change, `installed only ${counted(made.length, 'update')}`)
+          const change = {
+            installed: [...installed, ...newlyInstalled],
+            ...(applied.isOk() && {warnings: applied.value.warnings}),
+          }
+          if (applied.isOk())
+            enter({...change, phase: 'installed'}, `installed ${counted(newlyInstalled.length, 'update')}`)
+          else if (newlyInstalled.length > 0)
+            enter(change, `installed only ${counted(newlyInstalled.length, 'update')}`)
           done = applied.map(() => undefined)
           break
         }
@@ -251,7 +260,7 @@ function progressOf({bootId, installed, storages, updates, warnings}: Partial<Up
   return defined({bootId, installed, storages, updates, warnings})
 }
 
-function lateFailure(
+function timeoutFailure(
   {problem, waitFor}: Extract<NextUpgradeStep, {waitFor: string}>,
   waitedMs: number,
   phase: UpgradePhase,
@@ -268,7 +277,7 @@ function hasChanged({outcome, result}: Step): boolean {
   return outcome === 'ok' && (restarted === true || updates.length > 0)
 }
 
-const STANDING: Readonly<Record<UpgradePhase, string>> = {
+const NODE_STATE_BY_PHASE: Readonly<Record<UpgradePhase, string>> = {
   check: 'Nothing was changed on the node',
   drain: 'Some guests of the node may be on other nodes',
   install: 'The guests of the node are on other nodes, and some updates may be missing',
@@ -283,11 +292,11 @@ function stopped(run: string, node: string, phase: UpgradePhase, {details, hint,
     phase === 'restart'
       ? (hint ?? `Check the console of ${node}. To power it on: homelab proxmox node wake ${node}`)
       : hint
-  const hints = [STANDING[phase], remedy, `To continue: homelab autopilot resume ${run}`]
+  const hints = [NODE_STATE_BY_PHASE[phase], remedy, `To continue: homelab autopilot resume ${run}`]
   return {
     kind,
     message: `the upgrade of ${node} stopped: ${message}`,
-    hint: hints.filter((one) => one !== undefined).join('. '),
+    hint: hints.filter((text) => text !== undefined).join('. '),
     details: {...details, node, phase},
   }
 }

@@ -89,8 +89,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     if (risk !== undefined) return err(risk)
     const activity = await this.activity(node, !rules.withoutBackups)
     if (activity.isErr()) return err(activity.error)
-    const unsaved = unsavedFailure(node, activity.value.unsaved)
-    if (unsaved !== undefined) return err(unsaved)
+    const backupFailure = unsavedFailure(node, activity.value.unsaved)
+    if (backupFailure !== undefined) return err(backupFailure)
     const system = await this.system(node)
     if (system.isErr()) return err(system.error)
     const updates = await this.available(node, true)
@@ -170,7 +170,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   async drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>> {
     const plan = await this.drainPlan(node, rules)
-    return plan.asyncAndThen((one) => one.apply(this.settings.waitOptions())).map(() => undefined)
+    return plan.asyncAndThen((planned) => planned.apply(this.settings.waitOptions())).map(() => undefined)
   }
 
   async restart(node: string, bootId: string): Promise<Result<void, Failure>> {
@@ -183,7 +183,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const returns = new ReturnService(this.pve, this.drainSettings(true))
     const plan = await returns.plan(node, parallel, waitOptions())
     return plan
-      .asyncAndThen((one) => one.apply(waitOptions()))
+      .asyncAndThen((planned) => planned.apply(waitOptions()))
       .andThen(({blocked, complete, failed}) => {
         if (complete) return ok(undefined)
         const left = [
@@ -271,7 +271,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       this.pve.repository(ClusterInfoRepository).cephRecovers(),
     ] as const).andThen(([tasks, {guests}, storages, recovers]) => {
       const running = guests.filter((guest) => guest.node === node && takesMemory(guest))
-      return this.unsaved(withBackups ? running : []).map((unsaved) => ({
+      return this.guestsWithoutBackup(withBackups ? running : []).map((withoutBackup) => ({
         tasks: [
           ...tasks
             .filter(({state, type}) => state === 'running' && !CONSOLES.has(type))
@@ -280,12 +280,12 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
         ],
         guests: running.map((guest) => guestLabel(guest)),
         activeStorages: storages.filter(({active}) => active).map(({storage}) => storage),
-        unsaved,
+        unsaved: withoutBackup,
       }))
     })
   }
 
-  private unsaved(guests: readonly Guest[]): ResultAsync<string[], Failure> {
+  private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
     const {doubted, mostBackupAgeSeconds: maxAgeSeconds} = this.settings
     const names = guests.map(({vmid}) => `vmid=${vmid}`)

@@ -82,14 +82,14 @@ export function nextUpgradeStep(
 ): Result<NextUpgradeStep, Failure> {
   const {phase, rules} = progress
   const {cluster, node, system} = view
-  if (phase === 'return') return ok(afterwards(progress, view))
+  if (phase === 'return') return ok(stepAfterUpgrade(progress, view))
   if (system.isErr()) {
     const waitFor = phase === 'restart' ? `${node} to come back` : `${node} to answer over SSH`
     return ok({waitFor, problem: system.error})
   }
 
   const restarted = phase === 'restart' && system.value.bootId !== progress.bootId
-  if (restarted || (phase === 'installed' && !system.value.needsRestart)) return ok(afterwards(progress, view))
+  if (restarted || (phase === 'installed' && !system.value.needsRestart)) return ok(stepAfterUpgrade(progress, view))
   if (phase === 'restart' && requested) return ok({waitFor: `${node} to restart`})
   if (cluster.isErr()) return ok({waitFor: 'the cluster to answer', problem: cluster.error})
   const {activity} = view
@@ -149,7 +149,7 @@ export function unsavedFailure(node: string, unsaved: readonly string[] = []): F
 }
 
 /** Decides the step after an upgrade: wait until the node and its storages are back, then migrate its guests back. */
-function afterwards({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
+function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
   const {members, quorate} = cluster.value
   if (!members.some((member) => member.node === node && member.online)) return {waitFor: `${node} to join the cluster`}

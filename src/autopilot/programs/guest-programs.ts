@@ -51,8 +51,11 @@ export class GuestPrograms extends Service {
     const ended = await this.agent.exec(guest, {command: words}, this.access.waitOptions())
     return ended.andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return ok(textOf(stdout))
-      const said = trimmedLines(textOf(stderr)).slice(-3).join('; ')
-      return fail('task-failed', `a command in ${guestLabel(guest)} failed${said === '' ? '' : `: ${said}`}`)
+      const lastErrors = trimmedLines(textOf(stderr)).slice(-3).join('; ')
+      return fail(
+        'task-failed',
+        `a command in ${guestLabel(guest)} failed${lastErrors === '' ? '' : `: ${lastErrors}`}`,
+      )
     })
   }
 

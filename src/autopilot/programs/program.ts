@@ -90,7 +90,7 @@ export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
 /** Maximum size of the login banner that a remote shell may print before a program starts, in bytes. */
-const MAX_GREETING_BYTES = 2 ** 20
+const MAX_BANNER_BYTES = 2 ** 20
 /** Marker that is printed over SSH before a program's output, to separate it from any login banner. */
 export const MARK = 'homelab:output'
 
@@ -100,7 +100,7 @@ export const MARK = 'homelab:output'
  */
 class AfterMark extends Transform {
   #before: Buffer | undefined = Buffer.alloc(0)
-  #left = MAX_GREETING_BYTES
+  #left = MAX_BANNER_BYTES
 
   /** @param onFlood called once if the login banner exceeds its size limit */
   constructor(private readonly onFlood: () => void) {
@@ -225,7 +225,8 @@ export class Programs {
   #spawn(program: Program, hasFixedLimit: boolean): Running {
     const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
     const {isLimited, limitMs, signal} = this
-    const [file, words] = host === undefined ? [command, args] : ['ssh', sshWords(host, [command, ...args], limitMs)]
+    const [file, words] =
+      host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
     // Mark local programs so that their descendants can be killed. Do not mark ssh, whose master connection other
     // programs may share.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
@@ -245,12 +246,12 @@ export class Programs {
       problem = `the shell of ${host?.destination} printed more than 1 MiB before ${command} started`
       child.kill('SIGKILL')
     }
-    const greeted = host === undefined ? undefined : stdout.pipe(new AfterMark(onFlood))
-    if (greeted !== undefined) {
-      Object.defineProperty(child, 'stdout', {value: greeted})
+    const afterBanner = host === undefined ? undefined : stdout.pipe(new AfterMark(onFlood))
+    if (afterBanner !== undefined) {
+      Object.defineProperty(child, 'stdout', {value: afterBanner})
       // Discard unread output when the program exits, as Node does for a child's own stdout.
-      child.once('exit', () => greeted.readableFlowing === null && greeted.resume())
-      greeted.once('close', () => stdout.destroy())
+      child.once('exit', () => afterBanner.readableFlowing === null && afterBanner.resume())
+      afterBanner.once('close', () => stdout.destroy())
     }
 
     let stderr = ''
@@ -289,8 +290,8 @@ export class Programs {
               : code !== null && {code}),
           })
         limit?.clear()
-        if (greeted === undefined || greeted.readableEnded || greeted.destroyed) end()
-        else greeted.once('close', end)
+        if (afterBanner === undefined || afterBanner.readableEnded || afterBanner.destroyed) end()
+        else afterBanner.once('close', end)
       })
     })
     if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
@@ -370,7 +371,7 @@ export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@";
  * host.
  * @param limitMs time limit for the program
  */
-function sshWords(
+function sshArguments(
   {destination, identityFile, port}: RemoteHost,
   words: readonly string[],
   limitMs: number | undefined,
@@ -394,7 +395,7 @@ function sshWords(
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {cause: told, code, isLate: wasLate, isStuck, notFound, refusal, stderr}: Ended,
+  {cause: causeLine, code, isLate: wasLate, isStuck, notFound, refusal, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
   if (refusal !== undefined) return refusal
@@ -410,8 +411,8 @@ export function failureOfProgram(
     )
   }
 
-  if (told !== undefined)
-    return failure('task-failed', `${command}${where} failed: ${told.slice(0, MAX_STDERR_LENGTH)}`)
+  if (causeLine !== undefined)
+    return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
   if (isStuck === true) {
     const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
     return failure(

@@ -35,8 +35,9 @@ export async function rcloneConfig(
   variables: Variables,
   programs: Programs,
 ): Promise<{readonly file: string | undefined; readonly text: string}> {
-  const ask = async () => (await programs.run({command: 'rclone', args: ['config', 'file']})).unwrapOr(undefined)
-  const file = variables['RCLONE_CONFIG'] ?? (await ask())?.trimEnd().split('\n').at(-1)
+  const queryConfigPath = async () =>
+    (await programs.run({command: 'rclone', args: ['config', 'file']})).unwrapOr(undefined)
+  const file = variables['RCLONE_CONFIG'] ?? (await queryConfigPath())?.trimEnd().split('\n').at(-1)
   return {file, text: Result.fromThrowable(() => fs.readFileSync(file ?? '', 'utf8'))().unwrapOr('')}
 }
 

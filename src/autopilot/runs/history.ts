@@ -62,7 +62,7 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
 }
 
 /** Summarizes what an update or a rollback changed. */
-function changeOf({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
+function changeSummary({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
   if (Array.isArray(updates))
     return updates.length === 0 ? 'nothing to install' : updatesText(updates as readonly AvailableUpdate[])
   return typeof wayBack === 'string' ? `rolled back to ${wayBack}` : undefined
@@ -73,7 +73,7 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
     value === undefined ? undefined : new Date(value).toISOString()
   // Summarize an update by what it installed, even though its result also names the pre-update backup.
   const backup = result?.['updates'] === undefined ? result?.['backup'] : undefined
-  const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeOf(result) : phases?.at(-1)?.text)
+  const summary = backup ?? result?.['message'] ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
   return {
     service,
     outcome: outcome ?? state,

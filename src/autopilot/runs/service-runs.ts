@@ -83,7 +83,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.['isReported'] !== true) this.notify(service, failure('locked', String(result?.['message'])))
       state.addRun(run, this.kind, names, settings.file)
-      state.lock(run, markOf(run))
+      state.lock(run, runLockName(run))
     })
     return run
   }
@@ -112,8 +112,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
   protected async carryOut(run: string, targets: readonly Target[], options: Options): Promise<RunResult<T>> {
     const {state} = this.autopilot
-    state.lock(run, markOf(run))
-    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, awayOf(step)?.name]))
+    state.lock(run, runLockName(run))
+    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, outageOf(step)?.name]))
     const results = await fanOut(
       targets,
       ({name}) => name,
@@ -127,17 +127,17 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     state.transaction(() => {
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
-      const made = results.flatMap((one) => (one.ok ? (missed.get(one.target) ?? []) : []))
+      const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
       // Send the recovery alert from here, because monitoring may be off or may not have checked the cluster since the
       // outage.
-      for (const name of new Set(made)) {
-        const count = made.filter((one) => one === name).length
+      for (const name of new Set(recovered)) {
+        const count = recovered.filter((cause) => cause === name).length
         const text = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
         this.autopilot.part(Outbox).queue('service_recovered', name, text)
       }
 
       if (steps.every((step) => !isOpen(step))) state.endRun(run)
-      state.unlock(run, markOf(run))
+      state.unlock(run, runLockName(run))
     })
     return {run, results}
   }
@@ -167,20 +167,20 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
-      const cause = awayOf(step)?.name ?? String(message)
+      const cause = outageOf(step)?.name ?? String(message)
       if (isReported !== true && kind !== 'locked') causes.set(cause, [...(causes.get(cause) ?? []), step])
     }
 
     for (const missed of causes.values()) {
       const names = missed.map(({service}) => service)
       const {hint = '', message = ''} = missed[0]?.result ?? {}
-      const away = missed[0] && awayOf(missed[0])
-      if (away !== undefined) {
+      const outage = missed[0] && outageOf(missed[0])
+      if (outage !== undefined) {
         const remedy = isScheduled
           ? 'They are retried automatically.'
           : `To retry them: homelab autopilot resume ${run}`
         const effect = `Missed ${this.kind}s: ${names.join(', ')}. ${remedy}`
-        this.autopilot.part(Outbox).queue(away.event, away.name, away.text, {effect})
+        this.autopilot.part(Outbox).queue(outage.event, outage.name, outage.text, {effect})
       } else {
         // Use the same text for every service, so that the notifications are merged into one.
         const failed = failure('unreachable', String(message), {hint: [hint, next].filter(Boolean).join('\n')})
@@ -300,7 +300,7 @@ function missedIn(steps: readonly Step[]): Step[] {
  * Returns the outage that made a step miss its run, if monitoring also reports that outage: an unreachable cluster,
  * lost quorum, an offline node, or a failed dependency.
  */
-function awayOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'text'> | undefined {
+function outageOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'text'> | undefined {
   const {dependency, kind, message, node, reason} = result
   if (typeof dependency === 'string') return {event: 'service_down', name: dependency, text: String(message)}
   if (reason === 'not-connected' || reason === 'lost')
@@ -324,6 +324,6 @@ const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
 }
 
 /** Name of the lock that shows that a process is working on a run. */
-function markOf(run: string): string {
+function runLockName(run: string): string {
   return `run ${run}`
 }

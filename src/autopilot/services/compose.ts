@@ -41,17 +41,17 @@ export const compose: ServiceKind = {
   },
   withoutFiles: 'add a second service of type generic; bind mounts and volumes are backed up automatically',
   read: (fields) => {
-    const {compose: place, container, project} = fields as Readonly<Record<string, string | undefined>>
+    const {compose: composePath, container, project} = fields as Readonly<Record<string, string | undefined>>
     // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.
     const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
-    return defined({compose: place && posix.resolve(place), container, project, excludedMounts})
+    return defined({compose: composePath && posix.resolve(composePath), container, project, excludedMounts})
   },
-  missing: ({compose: place, container}) =>
-    place === undefined && container === undefined
+  missing: ({compose: composePath, container}) =>
+    composePath === undefined && container === undefined
       ? [{path: ['compose'], remedy: 'add the folder of the Compose project, e.g. /srv/paperless, or container: NAME'}]
       : [],
-  checks: ({compose: place, container, project}) => [
-    container === undefined ? {type: 'compose', path: place, ...defined({project})} : containerCheck(container),
+  checks: ({compose: composePath, container, project}) => [
+    container === undefined ? {type: 'compose', path: composePath, ...defined({project})} : containerCheck(container),
   ],
   finder: {
     script: 'if docker ps --quiet >/dev/null 2>&1; then echo docker daemon; fi',
@@ -73,7 +73,7 @@ export const compose: ServiceKind = {
       ]
     },
     allowsDirectRead: true,
-    hookFolder: ({compose: place}) => place,
+    hookFolder: ({compose: composePath}) => composePath,
     ...dockerRestore(),
   }),
 }

@@ -19,9 +19,9 @@ export function findServices(
     const printed = yield* await programs.run({command: 'sh', args: ['-c', script], host})
     const services: TypedFound[] = []
     for (const line of trimmedLines(printed)) {
-      const [, type = '', place = ''] = /^(\w+) +(.*)$/.exec(line) ?? []
+      const [, type = '', identifier = ''] = /^(\w+) +(.*)$/.exec(line) ?? []
       const finder = kinds.find((kind) => kind.type === type)?.finder
-      const found = finder === undefined ? [] : yield* finder.read(place, host, programs)
+      const found = finder === undefined ? [] : yield* finder.read(identifier, host, programs)
       services.push(...found.map((service) => ({type, ...service})))
     }
 

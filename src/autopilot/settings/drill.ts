@@ -18,7 +18,7 @@ interface Restorable {
 
 /** Returns the names of services and their dependencies. Dependencies come first. */
 export function inDependencyOrder(names: readonly string[], services: readonly Restorable[]): string[] {
-  const known = new Map(services.map((one) => [one.name, one.dependsOn]))
+  const known = new Map(services.map((service) => [service.name, service.dependsOn]))
   const ordered = new Set<string>()
   const visited = new Set<string>()
   const add = (name: string): void => {
@@ -48,12 +48,12 @@ export function drillProblems(
 ): {readonly path: readonly PropertyKey[]; readonly message: string; readonly remedy: string}[] {
   const stored = new Set(services.filter(({backup}) => backup).map(({name}) => name))
   return drills.flatMap(({name, steps}, index) => [
-    ...(drills.findIndex((one) => one.name === name) === index
+    ...(drills.findIndex((drill) => drill.name === name) === index
       ? []
       : [{path: [index, 'name'], message: 'is already used by another drill', remedy: 'rename one of them'}]),
     ...steps.flatMap((step, at) =>
       (typeof step === 'string' ? [] : step.restore)
-        .filter((service) => !stored.has(service) && (areAll || services.some((one) => one.name === service)))
+        .filter((service) => !stored.has(service) && (areAll || services.some((other) => other.name === service)))
         .map((service) => ({
           path: [index, 'steps', at],
           message: `${service} is not a service with backups`,
@@ -108,7 +108,9 @@ const OUTCOMES = {failed: '**failed**', ok: 'ok', open: 'not done'} as const
  */
 export function drillText(report: DrillReport, time: string): string {
   const {drill, seconds, steps, targetSeconds} = report
-  const [failed, open] = (['failed', 'open'] as const).map((one) => steps.filter(({outcome}) => outcome === one).length)
+  const [failed, open] = (['failed', 'open'] as const).map(
+    (wanted) => steps.filter(({outcome}) => outcome === wanted).length,
+  )
   const result = failed === 0 ? 'no step failed' : `**${failed} of ${steps.length} steps failed**`
   const limit =
     targetSeconds === undefined
@@ -124,11 +126,13 @@ export function drillText(report: DrillReport, time: string): string {
     '',
     '| step | result | time |',
     '| --- | --- | --- |',
-    ...steps.map(({outcome, phases = {}, seconds: took, step}) => {
+    ...steps.map(({outcome, phases = {}, seconds: stepSeconds, step}) => {
       const parts = Object.entries(phases).filter(([, phase]) => phase > 0)
       const split =
-        parts.length < 2 ? '' : ` (${parts.map(([name, one]) => `${name} ${formatDuration(one)}`).join(', ')})`
-      return `| ${escaped(step)} | ${OUTCOMES[outcome]} | ${took === undefined ? '' : formatDuration(took)}${split} |`
+        parts.length < 2
+          ? ''
+          : ` (${parts.map(([name, duration]) => `${name} ${formatDuration(duration)}`).join(', ')})`
+      return `| ${escaped(step)} | ${OUTCOMES[outcome]} | ${stepSeconds === undefined ? '' : formatDuration(stepSeconds)}${split} |`
     }),
     ...(found.length === 0 ? [] : ['', '## Findings', '']),
     ...found.map(({finding = '', step}) => `- ${escaped(step)}: ${escaped(finding)}`),

@@ -51,15 +51,17 @@ interface Dependent {
  * @param areAll false if more services may exist, in which case unknown names are accepted
  */
 export function dependencyProblems(services: readonly Dependent[], areAll = true): string[] {
-  const known = new Map(services.map((one) => [one.name, one.dependsOn]))
+  const known = new Map(services.map((service) => [service.name, service.dependsOn]))
   const needs = (name: string, wanted: string, seen = new Set<string>()): boolean =>
     (known.get(name) ?? []).some(
-      (one) => one === wanted || (!seen.has(one) && seen.add(one).size > 0 && needs(one, wanted, seen)),
+      (dependency) =>
+        dependency === wanted ||
+        (!seen.has(dependency) && seen.add(dependency).size > 0 && needs(dependency, wanted, seen)),
     )
   return services.flatMap(({dependsOn, name}) => [
     ...dependsOn
-      .filter((one) => areAll && !known.has(one))
-      .map((one) => `${name} depends on ${one}, which is not a service`),
+      .filter((dependency) => areAll && !known.has(dependency))
+      .map((dependency) => `${name} depends on ${dependency}, which is not a service`),
     ...(needs(name, name) ? [`${name} depends on itself`] : []),
   ])
 }

@@ -42,7 +42,7 @@ export interface HealthRules {
   readonly failureThreshold: number
   readonly successThreshold: number
   /** True if a service is in a maintenance window, so that its failures are expected. */
-  readonly inMaintenance: (one: Monitored) => boolean
+  readonly inMaintenance: (item: Monitored) => boolean
 }
 
 export interface HealthChange {
@@ -71,7 +71,7 @@ export function judge(
   now: number,
 ): {readonly health: readonly Health[]; readonly changes: readonly HealthChange[]} {
   const observed = all.filter(({at, name}) => !isOlder(at, before.get(name), now))
-  const results = new Map(observed.map((one) => [one.name, one]))
+  const results = new Map(observed.map((observation) => [observation.name, observation]))
   const fails = ({name}: Monitored): boolean => {
     const result = results.get(name)
     if (result !== undefined) return result.problem !== undefined && !isUnchecked(result)
@@ -85,15 +85,15 @@ export function judge(
   const rootOf = (failed: Monitored): Monitored => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
-    const broken = result.dependsOn.find((one) => fails(one))
+    const broken = result.dependsOn.find((dependency) => fails(dependency))
     return broken === undefined ? failed : rootOf(broken)
   }
 
-  const health = observed.map((one): Health => {
-    const last = before.get(one.name)
-    const {at, kind, key, name} = one
-    const root = one.problem === undefined ? one : rootOf(one)
-    const {count, state} = next(one, last, root, rules)
+  const health = observed.map((observation): Health => {
+    const last = before.get(observation.name)
+    const {at, kind, key, name} = observation
+    const root = observation.problem === undefined ? observation : rootOf(observation)
+    const {count, state} = next(observation, last, root, rules)
     const broken = state === 'down' || state === 'failing' || state === 'unknown'
     const same = last?.state === state || (broken && last?.state === 'failing')
     return {
@@ -105,13 +105,13 @@ export function judge(
       since: same ? last.since : at,
       checkedAt: at,
       ...defined({
-        problem: one.problem ?? (state === 'down' ? last?.problem : undefined),
+        problem: observation.problem ?? (state === 'down' ? last?.problem : undefined),
         cause: root.name === name ? undefined : monitored(root.kind, root.key),
-        responseMs: one.responseMs,
+        responseMs: observation.responseMs,
       }),
     }
   })
-  const after = new Map([...before, ...health.map((one) => [one.name, one] as const)])
+  const after = new Map([...before, ...health.map((entry) => [entry.name, entry] as const)])
   return {health, changes: observed.flatMap(({event}, at) => changeOf(event, health[at], before, after))}
 }
 
@@ -121,40 +121,45 @@ const TOGETHER_MS = 60_000
 
 function changeOf(
   event: NotificationEvent,
-  one: Health | undefined,
+  current: Health | undefined,
   before: ReadonlyMap<string, Health>,
   all: ReadonlyMap<string, Health>,
 ): HealthChange[] {
-  const last = one && before.get(one.name)
-  if (one === undefined || one.state === last?.state) return []
-  if (one.state === 'up' && last?.state === 'down') {
-    const duration = formatDuration((one.since - last.since) / 1000)
-    const text = `${SPACE.has(one.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
-    return [{event: 'service_recovered', name: one.name, since: one.since, text}]
+  const last = current && before.get(current.name)
+  if (current === undefined || current.state === last?.state) return []
+  if (current.state === 'up' && last?.state === 'down') {
+    const duration = formatDuration((current.since - last.since) / 1000)
+    const text = `${SPACE.has(current.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+    return [{event: 'service_recovered', name: current.name, since: current.since, text}]
   }
 
-  if (one.state === 'up' && last?.state === 'unknown')
+  if (current.state === 'up' && last?.state === 'unknown')
     return [
-      {event: 'service_recovered', name: one.name, since: one.since, text: 'the health check runs again and passes'},
+      {
+        event: 'service_recovered',
+        name: current.name,
+        since: current.since,
+        text: 'the health check runs again and passes',
+      },
     ]
-  if (one.state === 'unknown')
-    return [{event: 'check_failed', name: one.name, since: one.since, text: one.problem ?? ''}]
-  if (one.state !== 'down') return []
+  if (current.state === 'unknown')
+    return [{event: 'check_failed', name: current.name, since: current.since, text: current.problem ?? ''}]
+  if (current.state !== 'down') return []
   const affected = [...all.values()]
-    .filter(({cause, checkedAt}) => cause?.name === one.name && checkedAt >= one.since - TOGETHER_MS)
+    .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
     .map(({name}) => name)
   const more = affected.length > MAX_NAMED ? ` and ${affected.length - MAX_NAMED} more` : ''
   const names = affected.length === 0 ? '' : `\nAffected: ${affected.slice(0, MAX_NAMED).join(', ')}${more}`
-  return [{event, name: one.name, since: one.since, text: `${one.problem}${names}`}]
+  return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`}]
 }
 
 function next(
-  one: Observation,
+  observation: Observation,
   last: Health | undefined,
   root: Monitored,
   rules: HealthRules,
 ): Pick<Health, 'count' | 'state'> {
-  const {name, problem} = one
+  const {name, problem} = observation
   if (last?.state === 'down') {
     const count = problem === undefined ? last.count + 1 : 0
     return count >= rules.successThreshold ? {state: 'up', count: 0} : {state: 'down', count}
@@ -163,12 +168,12 @@ function next(
   if (problem === undefined) return {state: 'up', count: 0}
   // Do not count failures during maintenance or while a dependency is down, so that the service has time to start after
   // its dependency recovers.
-  if (rules.inMaintenance(one) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
+  if (rules.inMaintenance(observation) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
   if (root.name !== name) return {state: 'unreachable', count: 0}
-  if (last?.state === 'unknown' && isUnchecked(one)) return {state: 'unknown', count: 0}
+  if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
   const count = (last?.state === 'failing' ? last.count : 0) + 1
   if (count < rules.failureThreshold) return {state: 'failing', count}
-  return {state: isUnchecked(one) ? 'unknown' : 'down', count: 0}
+  return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}
 }
 
 const isUnchecked = ({problem}: Observation): boolean => problem?.startsWith(CANNOT_CHECK) === true

@@ -8,8 +8,8 @@ export type Outcome = 'failed' | 'missed' | 'ok' | 'unknown'
 
 const UNDECIDED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unknown', 'terminated', 'timeout'])
 
-const AWAY: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
-const AWAY_REASONS: ReadonlySet<unknown> = new Set([
+const UNREACHABLE_KINDS: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
+const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
   'dependency-down',
   'folder-away',
   'restore-open',
@@ -19,7 +19,7 @@ const AWAY_REASONS: ReadonlySet<unknown> = new Set([
 
 /** True if a failure only means that a cluster, host or storage was unreachable or disconnected. */
 export function isAway({details, kind}: Failure): boolean {
-  return AWAY.has(kind) || AWAY_REASONS.has(details?.['reason'])
+  return UNREACHABLE_KINDS.has(kind) || UNREACHABLE_REASONS.has(details?.['reason'])
 }
 
 /**

@@ -359,7 +359,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
       )
     }
 
-    const damaged = condition === 'damaged' ? setAside(file) : undefined
+    const damaged = condition === 'damaged' ? moveDamagedFile(file) : undefined
     sqlite ??= connect()
     sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
     saveBeforeUpgrade(sqlite, file)
@@ -409,11 +409,11 @@ function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
   }
 }
 
-function setAside(file: string): string {
-  const aside = `${file}.damaged-${new Date().toISOString().replaceAll(/[:.]/g, '-')}`
+function moveDamagedFile(file: string): string {
+  const movedTo = `${file}.damaged-${new Date().toISOString().replaceAll(/[:.]/g, '-')}`
   for (const suffix of ['-wal', '-shm']) fs.rmSync(file + suffix, {force: true})
-  fs.renameSync(file, aside)
-  return aside
+  fs.renameSync(file, movedTo)
+  return movedTo
 }
 
 /** Saves a copy of the database before migrating it, so that the user can downgrade. */

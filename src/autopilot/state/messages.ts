@@ -189,8 +189,12 @@ export class Messages {
   /** Releases the notifications that dead processes had claimed for sending. */
   release(): void {
     const held = this.database.all('select distinct holder from outbox where sent_at is null and holder is not null')
-    for (const {holder: one} of held.filter((row) => !isAlive(String(row['holder']))))
-      this.database.run('update outbox set not_before = ?, holder = null where holder = ?', this.now(), String(one))
+    for (const {holder: deadHolder} of held.filter((row) => !isAlive(String(row['holder']))))
+      this.database.run(
+        'update outbox set not_before = ?, holder = null where holder = ?',
+        this.now(),
+        String(deadHolder),
+      )
   }
 
   /**
@@ -204,8 +208,10 @@ export class Messages {
     // A `notBefore` beyond the end of any possible lease came from a clock that was ahead, so treat that notification
     // as due.
     const isLater = ({notBefore}: StoredNotification): boolean => notBefore > now && notBefore <= until
-    const busy = new Set(waiting.flatMap((one) => (one.isHeld && isLater(one) ? one.channel : [])))
-    const due = waiting.filter((one) => !busy.has(one.channel) && !isLater(one))
+    const busy = new Set(
+      waiting.flatMap((notification) => (notification.isHeld && isLater(notification) ? notification.channel : [])),
+    )
+    const due = waiting.filter((notification) => !busy.has(notification.channel) && !isLater(notification))
     const sql = 'update outbox set not_before = ?, holder = ? where channel = ? and id = ?'
     const self = due.length === 0 ? null : holder(this.processId)
     for (const {channel, id} of due) this.database.run(sql, until, self, channel, id)

@@ -359,7 +359,7 @@ export class AutopilotState {
     const known = new Set(
       this.updates()
         .get(service)
-        ?.map((one) => JSON.stringify(one)),
+        ?.map((update) => JSON.stringify(update)),
     )
     this.database.run('insert or replace into updates values (?, ?, ?)', service, JSON.stringify(found), this.now())
     return found.some((update) => update.state !== 'waiting' && !known.has(JSON.stringify(update)))
@@ -448,8 +448,8 @@ export class AutopilotState {
   #lock(run: string, service: string): Result<void, Failure> {
     const free = this.free(service)
     if (free.isErr()) return free
-    for (const {holder: one} of this.database.all('select distinct holder from locks'))
-      if (!isAlive(String(one))) this.database.run('delete from locks where holder = ?', one ?? null)
+    for (const {holder: lockHolder} of this.database.all('select distinct holder from locks'))
+      if (!isAlive(String(lockHolder))) this.database.run('delete from locks where holder = ?', lockHolder ?? null)
     this.database.run(
       'insert or replace into locks values (?, ?, ?, ?)',
       service,

@@ -4,10 +4,10 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {RollbackPoint} from '../settings/update.js'
 import type {RestoredData} from './rollbacks.js'
 
-export function notInstalled(name: string, problem: string, wayBack: RollbackPoint | undefined): Failure {
+export function notInstalled(name: string, problem: string, rollbackPoint: RollbackPoint | undefined): Failure {
   return failure('task-failed', `the update of ${name} failed, but the service still works: ${problem}`, {
     hint:
-      wayBack === undefined
+      rollbackPoint === undefined
         ? `To try again: homelab autopilot update ${name}`
         : `To undo what was installed: homelab autopilot rollback ${name}`,
   })
@@ -17,8 +17,8 @@ export function rolledBack(name: string, problem: string, restored: RestoredData
   const message = `${name} did not work after its update, which was undone: ${problem}`
   const hint = `To see what is available: homelab autopilot update ${name} --check`
   if (restored === undefined) return failure('rolled-back', message, {hint})
-  const why = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
-  return failure('rolled-back', `${message}. ${why}`, {
+  const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
+  return failure('rolled-back', `${message}. ${explanation}`, {
     hint: restored.summary.replaceAll('\n', '\n  '),
     details: {restored},
   })

@@ -48,7 +48,7 @@ const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
 ])
 
 /** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
-const STEADY = 3
+const REQUIRED_SUCCESSES = 3
 const PAUSE_MS = 5000
 /** How long a service may take to become healthy after a change, for example after its guest reboots. */
 const SETTLE_MS = 300_000
@@ -70,13 +70,13 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const backups = this.autopilot.part(UpdateBackups)
     let {restore} = to
     if (restore === undefined) {
-      const back = await this.returnToOldVersion(run, service, updater, to, signal)
-      if (back.isOk()) return ok(undefined)
+      const rollback = await this.returnToOldVersion(run, service, updater, to, signal)
+      if (rollback.isOk()) return ok(undefined)
       const backup = backups.find(to.wayBack.run, service)
-      if (backup === undefined || signal.aborted) return err(back.error)
+      if (backup === undefined || signal.aborted) return err(rollback.error)
       const hint = `To restore the backup from before the update: ${restoreCommand(service, backup)}`
-      if (NOT_TRIED.has(back.error.kind) || (await confirmRestore?.(backup, back.error.message)) !== true)
-        return err({...back.error, hint: [back.error.hint, hint].filter(Boolean).join('. ')})
+      if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true)
+        return err({...rollback.error, hint: [rollback.error.hint, hint].filter(Boolean).join('. ')})
       const planned = await backups.planRestore(service, backup)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
       restore = {run: planned.value, backup: backup.id}
@@ -105,8 +105,8 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
     const {state} = this.autopilot
     if (to.phase === 'rollBack') {
       state.setProgress(run, name, to)
-      const back = await updater.rollBack(to.wayBack)
-      if (back.isErr()) return err(back.error)
+      const rollback = await updater.rollBack(to.wayBack)
+      if (rollback.isErr()) return err(rollback.error)
       state.setProgress(run, name, {...to, phase: 'rolledBack'})
     }
 
@@ -126,7 +126,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
       const probed = await updater.probe()
       const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name)
       good = problem === undefined ? good + 1 : 0
-      if (good === STEADY || signal.aborted) return undefined
+      if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
       const patienceMs = probed.isErr() ? (updater.patienceMs ?? SETTLE_MS) : SETTLE_MS
       if (problem !== undefined && timing.now() - started > patienceMs) return problem
       await timing.sleep(PAUSE_MS, signal)
@@ -139,7 +139,7 @@ export abstract class CheckedChanges<T extends object, Options extends RunOption
   }
 
   private async unhealthy(name: string): Promise<string | undefined> {
-    const checks = this.autopilot.settings.monitoring.services.find((one) => one.name === name)
+    const checks = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
     return checks && this.autopilot.part(Monitor).look(checks)
   }
 }
@@ -171,9 +171,13 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
   /**
    * Rolls a service back to the rollback point that the user confirmed, even if a later update has created a newer one.
    */
-  returnTo(service: ServiceSettings, wayBack: RollbackPoint, options: RollbackOptions): Promise<RunResult<Rollback>> {
+  returnTo(
+    service: ServiceSettings,
+    rollbackPoint: RollbackPoint,
+    options: RollbackOptions,
+  ): Promise<RunResult<Rollback>> {
     const run = this.plan([service])
-    this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack} satisfies Return)
+    this.autopilot.state.setProgress(run, service.name, {phase: 'rollBack', wayBack: rollbackPoint} satisfies Return)
     return this.carryOut(run, [service], options)
   }
 
@@ -198,12 +202,15 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     const to =
       before !== undefined && 'phase' in before
         ? ok(before as unknown as Return)
-        : (await this.find(service, updater.value)).map((wayBack): Return => ({phase: 'rollBack', wayBack}))
+        : (await this.find(service, updater.value)).map((rollbackPoint): Return => ({
+            phase: 'rollBack',
+            wayBack: rollbackPoint,
+          }))
     if (to.isErr()) return err(to.error)
     const {id, time} = to.value.wayBack
     options.onPhase?.(`${service.name}: undo the update`)
-    const back = await this.rollBackTo(run, service, updater.value, to.value, options)
-    return back
+    const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
+    return rollback
       .map((restored) => ({
         service: service.name,
         run,

@@ -63,7 +63,7 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
  * Maximum age of an interrupted update that is still rolled back automatically. A later rollback would lose too much
  * new data.
  */
-const LATEST_UNDO_MS = 2 * 3_600_000
+const MAX_ROLLBACK_AGE_MS = 2 * 3_600_000
 const RECENT_STEPS = 50
 const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
 
@@ -89,9 +89,11 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const updater = await this.autopilot.part(Updaters).of(service)
     const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
     return available.andThen((found) => {
-      this.tell(name, found)
+      this.recordAvailable(name, found)
       const unread = unreadFailure(found)
-      return unread !== undefined && found.every(({state: of}) => of === 'out of reach') ? err(unread) : ok(found)
+      return unread !== undefined && found.every(({state: status}) => status === 'out of reach')
+        ? err(unread)
+        : ok(found)
     })
   }
 
@@ -99,10 +101,12 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
    * Records the available updates, and sends a notification if any is new. Updates waiting for `min_age` are announced
    * once they are old enough.
    */
-  private tell(name: string, found: readonly AvailableUpdate[]): void {
+  private recordAvailable(name: string, found: readonly AvailableUpdate[]): void {
     const {state} = this.autopilot
-    const known = found.filter(({state: of}) => of !== 'on hold' && of !== 'phased' && of !== 'not checked')
-    const updates = known.filter(({state: of}) => of === undefined)
+    const known = found.filter(
+      ({state: status}) => status !== 'on hold' && status !== 'phased' && status !== 'not checked',
+    )
+    const updates = known.filter(({state: status}) => status === undefined)
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...leftTexts(known)]
     state.transaction(() => {
       if (state.putUpdates(name, known)) this.autopilot.part(Outbox).queue('update_available', name, texts.join('\n'))
@@ -112,7 +116,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   /** Deletes expired snapshots or images of earlier updates. */
   async tidy(service: ServiceSettings): Promise<void> {
     const updater = await this.autopilot.part(Updaters).of(service)
-    if (updater.isOk()) await this.forgetOld(updater.value)
+    if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
   }
 
   protected notice(result: Result<UpdateResult, Failure>): Notice | undefined {
@@ -209,11 +213,11 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const {problem = '', wayBack} = progress
     if (wayBack === undefined) return cannotUndo(service, problem)
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
-    const isLate = this.autopilot.timing.now() - (progress.begunAt ?? wayBack.time) > LATEST_UNDO_MS
+    const isLate = this.autopilot.timing.now() - (progress.begunAt ?? wayBack.time) > MAX_ROLLBACK_AGE_MS
     if (isLate && phase === 'rollBack' && progress.restore === undefined) return undoneTooLate(name, problem, wayBack)
     options.onPhase?.(`${name}: undo the update`)
     const confirmRestore = async (): Promise<boolean> => !isLate
-    const back = await this.rollBackTo(
+    const rollback = await this.rollBackTo(
       run,
       service,
       updater,
@@ -221,7 +225,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
       {...options, confirmRestore},
     )
     if (options.signal.aborted) return failure('interrupted', 'interrupted')
-    return back.match(
+    return rollback.match(
       (restored) => rolledBack(name, problem, restored),
       (failed) => notUndone(service, problem, failed),
     )
@@ -245,7 +249,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) return err(available.error)
-    await this.forgetOld(updater)
+    await this.deleteExpiredRollbackPoints(updater)
     const found = available.value
     const updates = found.filter((update) => isInstallable(update))
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
@@ -257,7 +261,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     if (updates.length === 0) {
       const unread = unreadFailure(found)
       if (unread !== undefined) return err(unread)
-      this.tell(name, found)
+      this.recordAvailable(name, found)
       return ok({service: name, run, updates, ...defined({warnings: nonEmpty(leftTexts(found)), waiting})})
     }
 
@@ -309,12 +313,12 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
   }
 
   /** Deletes expired rollback points. Errors are ignored, because they do not affect the update. */
-  private async forgetOld(updater: Updater): Promise<void> {
+  private async deleteExpiredRollbackPoints(updater: Updater): Promise<void> {
     const {settings, timing} = this.autopilot
     const old = (await updater.waysBack())
       .unwrapOr([])
       .filter(({time}) => timing.now() - time > settings.updates.keepMs)
-    for (const one of old) await updater.forget(one)
+    for (const expired of old) await updater.forget(expired)
   }
 }
 

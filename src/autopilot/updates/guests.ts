@@ -97,9 +97,10 @@ export class GuestUpdates extends Service implements Updater {
     return this.withGuest(async (guest) => {
       const known = await this.pve.service(SnapshotService).of(guest)
       if (known.isErr()) return err(known.error)
-      const made = known.value.set.snapshots.find((one) => one.name === name)
-      if (made !== undefined && made.snapState === undefined) return ok(wayBackOf(run, made.createdAt))
-      if (made !== undefined) {
+      const existing = known.value.set.snapshots.find((snapshot) => snapshot.name === name)
+      if (existing !== undefined && existing.snapState === undefined)
+        return ok(rollbackPointOf(run, existing.createdAt))
+      if (existing !== undefined) {
         const deleted = await this.delete(guest, name, true)
         if (deleted.isErr()) return err(deleted.error)
       }
@@ -111,7 +112,7 @@ export class GuestUpdates extends Service implements Updater {
         .plan(guest, {name, description, ram: 'no', automatic: false}, clockOf('UTC')(now / 1000))
         .andThen((plan) => plan.apply(this.options))
       return created
-        .map(({createdAt}) => wayBackOf(run, createdAt, now))
+        .map(({createdAt}) => rollbackPointOf(run, createdAt, now))
         .mapErr((failed) => ({
           ...failed,
           message: `${service.name} was not updated, because its snapshot failed: ${failed.message}`,
@@ -138,7 +139,7 @@ export class GuestUpdates extends Service implements Updater {
         set.snapshots
           .flatMap(({createdAt, name, snapState}) => {
             const run = SNAPSHOT.exec(name)?.[1]
-            return run === undefined || snapState !== undefined ? [] : [wayBackOf(run, createdAt)]
+            return run === undefined || snapState !== undefined ? [] : [rollbackPointOf(run, createdAt)]
           })
           .sort((a, b) => b.time - a.time),
       ),
@@ -175,6 +176,6 @@ export class GuestUpdates extends Service implements Updater {
   }
 }
 
-function wayBackOf(run: string, createdAt: string | undefined, now = 0): RollbackPoint {
+function rollbackPointOf(run: string, createdAt: string | undefined, now = 0): RollbackPoint {
   return {id: MARK + run, run, time: createdAt === undefined ? now : Date.parse(createdAt)}
 }

@@ -39,7 +39,7 @@ export function hostUpdater(
     isPlugin ? runPlugin(update.plugin, {action: 'rollback', service: {name}}, programs) : run(command ?? ['false'])
   const canUndo = isPlugin || command !== undefined
   const undoer: Undoer = snapshots ?? {
-    keep: async (id) => ok(canUndo ? wayBackOf(id) : undefined),
+    keep: async (id) => ok(canUndo ? rollbackPointOf(id) : undefined),
     rollBack: async () => (await undo()).map(() => undefined),
     waysBack: async () => ok(canUndo ? lastUpdate(state, name) : []),
     forget: async () => ok(undefined),
@@ -59,7 +59,7 @@ export function hostUpdater(
   }
 }
 
-function wayBackOf(run: string): RollbackPoint {
+function rollbackPointOf(run: string): RollbackPoint {
   return {id: 'undo', run, time: timeOfRun(run)}
 }
 
@@ -76,5 +76,5 @@ function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[
       ({kind, result}) => result?.['wayBack'] !== undefined && (kind === 'update' || result['phase'] !== 'rollBack'),
     )
   const isUndone = last?.kind === 'rollback' || last?.result?.['phase'] === 'rolledBack'
-  return last === undefined || isUndone ? [] : [wayBackOf(last.run)]
+  return last === undefined || isUndone ? [] : [rollbackPointOf(last.run)]
 }

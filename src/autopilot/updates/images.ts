@@ -152,7 +152,7 @@ export class ImageUpdates implements Updater {
     // Keep any rollback tags from an interrupted attempt of this run, because they point to the images from before the
     // update.
     const missing = [...marks].filter(([mark]) => !known.value.has(mark))
-    return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#wayBack(run))
+    return (await this.#tag(missing.map(([mark, image]) => [image, mark]))).map(() => this.#rollbackPoint(run))
   }
 
   async apply(run: string, _again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
@@ -178,10 +178,10 @@ export class ImageUpdates implements Updater {
     for (;;) {
       const containers = await this.stack.containers()
       if (containers.isErr()) return err(containers.error)
-      const judged = containers.value.map((container) =>
+      const checked = containers.value.map((container) =>
         this.#servers.includes(container.service) ? {...container, isFinishedJob: false} : container,
       )
-      const problems = containerProblems(project.value.services, judged)
+      const problems = containerProblems(project.value.services, checked)
       if (problems.length === 0 || problems.some(({state}) => state !== 'starting') || this.clock.now() > deadline) {
         const before = this.#starts
         this.#starts = containers.value.map(({startedAt}) => startedAt).join(' ')
@@ -229,7 +229,7 @@ export class ImageUpdates implements Updater {
   async waysBack(): Promise<Result<readonly RollbackPoint[], Failure>> {
     return (await this.#marks('*')).map((marks) =>
       [...new Set(marks.map((mark) => mark.slice(mark.lastIndexOf(':') + 1)))]
-        .map((run) => this.#wayBack(run))
+        .map((run) => this.#rollbackPoint(run))
         .sort((a, b) => b.time - a.time),
     )
   }
@@ -364,7 +364,7 @@ export class ImageUpdates implements Updater {
     return keptImageMark(this.service.name, container, run)
   }
 
-  #wayBack(run: string): RollbackPoint {
+  #rollbackPoint(run: string): RollbackPoint {
     return {id: `${keptImages(this.service.name)}/*:${run}`, run, time: timeOfRun(run)}
   }
 

@@ -48,7 +48,7 @@ exit 1`
  * Shell script that polls the update job. Prints `running`, `gone` if the job was killed, or else its exit code, the
  * updates available before and after it, and the end of its log.
  */
-const LOOK = `for look in 1 2; do
+const POLL_JOB = `for look in 1 2; do
   test -e "$0/code" && {
     cat "$0/code" "$0/found" 2>/dev/null; echo '=== left'
     cat "$0/left" 2>/dev/null; echo '=== log'
@@ -127,7 +127,7 @@ export class ProgramInstaller implements Installer {
     // Keep the job's files in /run, so that a reboot, which ends the job, also removes them.
     const job = `homelab-${run}-${this.service}`
     const folder = `/run/${job}`
-    const before = again ? await this.execute(LOOK, [folder]) : ok('new')
+    const before = again ? await this.execute(POLL_JOB, [folder]) : ok('new')
     if (before.isErr()) return err(before.error)
     if (before.value.trim() === 'gone') {
       if (isScript(update)) return fail('task-failed', 'the update script was interrupted')
@@ -198,7 +198,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     const found = readPackages(strategy, before)
     const left = readPackages(strategy, after).unwrapOr([])
     const isLeft = new Set(left.map(({name}) => name))
-    const updates = found.map((all) => all.filter((one) => isInstallable(one) && !isLeft.has(one.name)))
+    const updates = found.map((all) => all.filter((update) => isInstallable(update) && !isLeft.has(update.name)))
     const known = updates.isOk() ? {updates: updates.value} : {}
     const unread = found.unwrapOr([]).filter(({state}) => state === 'out of reach')
     const {log: file} = PACKAGES[strategy]
@@ -213,18 +213,18 @@ ${after}mv '${folder}/new' '${folder}/code'`
    */
   private async end(folder: string): Promise<Result<string, Failure>> {
     const {clock, signal} = this
-    const begun = clock.now()
-    for (let heard = begun; ;) {
+    const startedAt = clock.now()
+    for (let lastResponseAt = startedAt; ;) {
       if (signal?.aborted === true) return fail('interrupted', 'interrupted')
       const now = clock.now()
-      const looked = await this.execute(LOOK, [folder])
-      if (looked.isErr() && now - heard > SILENCE_MS) return err(looked.error)
-      if (looked.isOk()) {
-        heard = now
-        const text = looked.value.trim()
+      const polled = await this.execute(POLL_JOB, [folder])
+      if (polled.isErr() && now - lastResponseAt > SILENCE_MS) return err(polled.error)
+      if (polled.isOk()) {
+        lastResponseAt = now
+        const text = polled.value.trim()
         if (text === 'gone') return fail('task-failed', `${this.name} was killed before it finished`)
         if (text !== 'running') return ok(text)
-        if (now - begun > MAX_MS) return fail('timeout', `${this.name} did not finish within an hour`)
+        if (now - startedAt > MAX_MS) return fail('timeout', `${this.name} did not finish within an hour`)
       }
 
       await clock.sleep(POLL_MS, signal)

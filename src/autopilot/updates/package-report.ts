@@ -16,11 +16,11 @@ export function readPackages(manager: Manager, text: string): Result<readonly Av
   const sections = sectionsOf(clipped(text))
   const found = READERS[manager](sections)
   const isExplained = found.some(({state}) => state === 'half-installed' || state === 'out of reach')
-  for (const [title, said] of sections) {
-    const code = /^== end (\d+)$/m.exec(said)?.[1] ?? '0'
+  for (const [title, output] of sections) {
+    const code = /^== end (\d+)$/m.exec(output)?.[1] ?? '0'
     // dnf exits with 1 when `--assumeno` aborts the upgrade, which is not a failure.
-    if (code === '0' || isExplained || /^Operation aborted/m.test(said)) continue
-    const last = trimmedLines(said).filter((line) => !line.startsWith('== '))
+    if (code === '0' || isExplained || /^Operation aborted/m.test(output)) continue
+    const last = trimmedLines(output).filter((line) => !line.startsWith('== '))
     const errors = last.filter((line) => /^E(?:RROR|rror)?: /.test(line))
     const problem = (errors.length > 0 ? errors : last.slice(-3)).join('; ')
     return fail('task-failed', `cannot check for updates: ${problem || `${title} ended with exit code ${code}`}`)
@@ -77,21 +77,21 @@ function withSecurity(update: AvailableUpdate, isSecurity: boolean): AvailableUp
 }
 
 function readApt(sections: Sections): AvailableUpdate[] {
-  const said = sections.get('updates') ?? ''
+  const output = sections.get('updates') ?? ''
   // Parses apt lines such as: Inst libc6 [2.36-9+deb12u8] (2.36-9+deb12u9 Debian:12.9/stable [amd64])
   const installable = all(
     /^Inst (?<name>\S+)(?: \[(?<installed>[^\]\s]+)\])? \((?<available>\S+)(?<origins>[^)\n]*)/gm,
-    said,
+    output,
   ).map((fields) => withSecurity(entry(fields), APT_SECURITY.test(fields['origins'] ?? '')))
   const known = new Set(installable.map(({name}) => name))
   // The dpkg status letters are the desired action, the package state and an error flag: `iF  mariadb-server 1:10.11`.
-  const odd = all(
+  const abnormal = all(
     /^(?<wanted>\w)(?<status>\w)(?<error>[ R]) (?<name>\S+) (?<installed>\S+)$/gm,
     sections.get('packages'),
   )
-  const held = new Set(odd.filter(({wanted}) => wanted === 'h').map(({name}) => name))
-  const needs = unmet(said)
-  const broken = odd
+  const held = new Set(abnormal.filter(({wanted}) => wanted === 'h').map(({name}) => name))
+  const needs = unmet(output)
+  const broken = abnormal
     .filter(({error, name = '', status}) => (status !== 'i' || error === 'R') && !known.has(name))
     .map(({installed, name = ''}): AvailableUpdate => ({
       name,
@@ -102,16 +102,16 @@ function readApt(sections: Sections): AvailableUpdate[] {
     all(
       /^(?<name>\S+):\n {2}Installed: (?<installed>\S+)\n {2}Candidate: (?<available>\S+)\n(?<table>(?: .*\n?)*)/gm,
       sections.get('versions'),
-    ).map((one) => [one['name'], one]),
+    ).map((fields) => [fields['name'], fields]),
   )
   const isPhased = (name: string): boolean => {
     const {available = '', table = ''} = versions.get(name) ?? {}
     return table.split('\n').some((line) => line.trim().startsWith(`${available} `) && line.includes('(phased '))
   }
-  const late = listed(said, 'upgrades have been deferred')
-  const left = [...listed(said, 'packages have been kept back'), ...late].map((name): AvailableUpdate => {
+  const deferred = listed(output, 'upgrades have been deferred')
+  const left = [...listed(output, 'packages have been kept back'), ...deferred].map((name): AvailableUpdate => {
     const {available, installed} = versions.get(name) ?? {}
-    const state = held.has(name) ? 'on hold' : late.includes(name) || isPhased(name) ? 'phased' : 'kept back'
+    const state = held.has(name) ? 'on hold' : deferred.includes(name) || isPhased(name) ? 'phased' : 'kept back'
     const reason = state === 'kept back' ? whyKept(name, sections.get(`why ${name}`)) : undefined
     return {name, ...defined({installed, available}), state, ...defined({reason})}
   })
@@ -119,22 +119,22 @@ function readApt(sections: Sections): AvailableUpdate[] {
 }
 
 /** Returns the package names under an apt-get heading such as `The following packages have been kept back:`. */
-function listed(said: string, title: string): string[] {
-  const [, names = ''] = new RegExp(`^The following ${title}.*:\\n((?: .*\\n)*)`, 'm').exec(said) ?? []
+function listed(output: string, title: string): string[] {
+  const [, names = ''] = new RegExp(`^The following ${title}.*:\\n((?: .*\\n)*)`, 'm').exec(output) ?? []
   return names.split(/\s+/).filter(Boolean)
 }
 
 /** Explains why apt kept a package back, from the output of a simulated installation. */
-function whyKept(name: string, said = ''): string | undefined {
-  const removed = all(/^Remv (?<name>\S+)/gm, said).map((one) => one['name'])
+function whyKept(name: string, output = ''): string | undefined {
+  const removed = all(/^Remv (?<name>\S+)/gm, output).map((fields) => fields['name'])
   if (removed.length > 0) return `${removed.join(', ')} would be removed`
-  const [[other, needs] = []] = unmet(said)
+  const [[other, needs] = []] = unmet(output)
   return other === undefined || other === name ? needs : `${other} ${needs}`
 }
 
 /** Reads unmet dependencies by package: ` app : Depends: lib (>= 2) but 1 is installed`. */
-function unmet(said: string): ReadonlyMap<string, string> {
-  const lines = all(/^ (?<name>\S+) : (?:Pre)?(?<how>\w+): (?<what>.*)$/gm, said)
+function unmet(output: string): ReadonlyMap<string, string> {
+  const lines = all(/^ (?<name>\S+) : (?:Pre)?(?<how>\w+): (?<what>.*)$/gm, output)
   return new Map(
     lines.map(({how = '', name = '', what = ''}) => [name, `${how === 'Depends' ? 'needs' : how} ${what}`] as const),
   )
@@ -144,12 +144,12 @@ function unmet(said: string): ReadonlyMap<string, string> {
  * Returns the package sources that `apt-get update` could not read. The command may still exit with 0, and its summary
  * names only some of them.
  */
-function unreadSources(said: string): AvailableUpdate[] {
+function unreadSources(output: string): AvailableUpdate[] {
   const problems = [
-    ...all(/^Err:\d+ (?<source>\S+) \S+ (?:In)?Release\n {2}(?<reason>.+)$/gm, said),
-    ...all(/^[EW]: Failed to fetch (?<source>\S+) +(?<reason>.+)$/gm, said),
-    ...all(/^E: The repository '(?<source>\S+) [^']*' (?<reason>.+)$/gm, said),
-    ...all(/^[EW]: (?:.*GPG error|Release file for|Repository)\b:? '?(?<source>\S+) (?<reason>.+)$/gm, said),
+    ...all(/^Err:\d+ (?<source>\S+) \S+ (?:In)?Release\n {2}(?<reason>.+)$/gm, output),
+    ...all(/^[EW]: Failed to fetch (?<source>\S+) +(?<reason>.+)$/gm, output),
+    ...all(/^E: The repository '(?<source>\S+) [^']*' (?<reason>.+)$/gm, output),
+    ...all(/^[EW]: (?:.*GPG error|Release file for|Repository)\b:? '?(?<source>\S+) (?<reason>.+)$/gm, output),
   ]
   const sources = new Map<string, string>()
   for (const {reason = '', source = ''} of problems) {
@@ -158,9 +158,9 @@ function unreadSources(said: string): AvailableUpdate[] {
   }
 
   // apt-get reports no error if no package source is enabled, so detect that case here.
-  if (/^Reading package lists\.\.\.\n== end 0$/m.test(said) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(said))
+  if (/^Reading package lists\.\.\.\n== end 0$/m.test(output) && !/^(?:Err|Get|Hit|Ign):\d+ /m.test(output))
     return [{name: 'package sources', state: 'out of reach', reason: 'none is enabled'}]
-  if (sources.size === 0 && said.includes('W: Some index files failed'))
+  if (sources.size === 0 && output.includes('W: Some index files failed'))
     return [{name: 'some package sources', state: 'out of reach'}]
   return [...sources].map(([name, reason]) => ({name, state: 'out of reach', reason}))
 }
@@ -179,8 +179,8 @@ const MAX_EXPLAINED = 20
 const DNF_LISTED = /^(?<name>\S+)\.\w+\s+(?<available>\S+)\s+\S+ *$/gm
 
 function readDnf(sections: Sections): AvailableUpdate[] {
-  const said = sections.get('updates') ?? ''
-  const problems = said.split(/^ *Problem(?: \d+)?: /m).slice(1)
+  const output = sections.get('updates') ?? ''
+  const problems = output.split(/^ *Problem(?: \d+)?: /m).slice(1)
   let explained = 0
   const whyNot = (name: string): string | undefined => {
     if (++explained > MAX_EXPLAINED) return undefined
@@ -190,9 +190,9 @@ function readDnf(sections: Sections): AvailableUpdate[] {
   // dnf 5 prints the old version in a second row. Older releases of dnf wrap long rows.
   const row =
     /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>\d\S*)\s+\S+\s+[\d.]+ +\w+$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm
-  const skipped = said.search(/^Skipping packages/m)
+  const skipped = output.search(/^Skipping packages/m)
   const security = new Set(all(DNF_LISTED, sections.get('security')).map(({name}) => name))
-  const found = [...said.matchAll(row)].map(({groups = {}, index}): AvailableUpdate => {
+  const found = [...output.matchAll(row)].map(({groups = {}, index}): AvailableUpdate => {
     const {available, installed, name = '', old} = groups
     const versions = {installed: old === name ? withoutEpoch(installed) : undefined, available: withoutEpoch(available)}
     return skipped < 0 || index < skipped
@@ -204,10 +204,10 @@ function readDnf(sections: Sections): AvailableUpdate[] {
   const held = all(DNF_LISTED, complete)
     .map(entry)
     .filter(({name}) => !known.has(name))
-    .map((one): AvailableUpdate => ({...one, state: 'on hold'}))
+    .map((update): AvailableUpdate => ({...update, state: 'on hold'}))
   const unread = [
-    ...all(/^Error: Failed to download metadata for repo '(?<name>[^']+)': (?<reason>.*)$/gm, said),
-    ...all(/^(?:>>> (?<reason>.*)\n)?Failed to download metadata .* for repository "(?<name>[^"]+)"/gm, said),
+    ...all(/^Error: Failed to download metadata for repo '(?<name>[^']+)': (?<reason>.*)$/gm, output),
+    ...all(/^(?:>>> (?<reason>.*)\n)?Failed to download metadata .* for repository "(?<name>[^"]+)"/gm, output),
   ].map(({name = '', reason}): AvailableUpdate => ({name, state: 'out of reach', ...defined({reason})}))
   return [...found, ...held, ...unread]
 }

@@ -11,7 +11,7 @@ export function pluginInstaller(plugin: Plugin, service: string, programs: Progr
   const run = (action: PluginRequest['action']): Promise<Result<PluginAnswer, Failure>> =>
     runPlugin(plugin, {action, service: {name: service}}, programs)
   return {
-    available: async () => (await run('updates')).map(({updates = []}) => updates.map((one) => defined(one))),
+    available: async () => (await run('updates')).map(({updates = []}) => updates.map((update) => defined(update))),
     applyAge: async (found, rule) => ok(ageTogether(found, rule)),
     apply: async (_, again) =>
       again

@@ -77,9 +77,7 @@ describe('autopilot update', () => {
     )
     expect(await lab.text('update', 'dns')).to.equal('dns: up to date\n')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
-    expect(await lab.text('rollback', 'dns', '--yes')).to.match(
-      /^dns: rolled rolled back to the state of \d{4}-[\d: -]+\n$/,
-    )
+    expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state of \d{4}-[\d: -]+\n$/)
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
   })
 

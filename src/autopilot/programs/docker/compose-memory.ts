@@ -66,7 +66,7 @@ export function remember(location: ComposeLocation, seen: ProjectMemory, program
   }
 }
 
-function fileOf({host, path: place, project}: ComposeLocation, {memory}: Programs): string | undefined {
-  const key = createHash('sha256').update(JSON.stringify([addressOf(host), place, project]))
+function fileOf({host, path: composePath, project}: ComposeLocation, {memory}: Programs): string | undefined {
+  const key = createHash('sha256').update(JSON.stringify([addressOf(host), composePath, project]))
   return memory && path.join(memory.folder, 'compose', `${key.digest('hex').slice(0, 32)}.json`)
 }

@@ -56,12 +56,12 @@ export function labeledInvocations(
     containers.flatMap((container) => invocationOf(container, containers, probe) ?? [])
   // Do a dry pass in which no path exists, to collect every path that might be needed. One command on the host then
   // checks them all.
-  const asked = new Set<string>()
+  const candidates = new Set<string>()
   read((path) => {
-    asked.add(path)
+    candidates.add(path)
     return ''
   })
-  const paths = [...asked]
+  const paths = [...candidates]
   return query(PROBE, ['sh', ...paths], host, programs).map((records) => {
     const answers = new Map(paths.map((path, index) => [path, records[index]]))
     return read((path) => answers.get(path) ?? '')

@@ -25,8 +25,8 @@ export interface Connection {
   /** Sends a request to any path below `/api2/json`, and returns the whole response, not only `data`. Write `/` within a segment as `%2F`. */
   request(method: Method, path: string, params?: Params, options?: RequestOptions): ResultAsync<Reply, RequestError>
   /**
-   * Sends a form with a file in chunks, once and to one endpoint only. After the problems `unfinished` and `source` the server
-   * has not received the whole file, and did nothing.
+   * Streams a form with a file to a single endpoint, without repeating it. If the problem is `unfinished` or `source`,
+   * the server did not receive the complete file and changed nothing.
    */
   upload(path: string, form: UploadForm, options?: UploadOptions): ResultAsync<Reply, RequestError>
   /**
@@ -39,7 +39,10 @@ export interface Connection {
   readonly endpoints: {readonly current: EndpointInfo | undefined; list(): readonly EndpointInfo[]}
   /** The server's clock, in ms since 1970. Ages and dates of server data are calculated with this time. */
   serverTime(): number
-  /** True if the server is `homelab simulator`. This is known after the first request, and so before any address of the cluster. */
+  /**
+   * True if the server is `homelab simulator`. Known after the first request, so before any node or guest address is
+   * contacted.
+   */
   isSimulator(): boolean
   /** Learns the addresses and fingerprints of all nodes with two requests. */
   learnEndpoints(): ResultAsync<readonly EndpointInfo[], RequestError>
@@ -117,7 +120,7 @@ function credentialsOf({kind, name, secret}: NonNullable<Session['login']>): Cre
     : {kind, username: name, password: new Secret(secret)}
 }
 
-/** The engine only throws RequestError. Anything else is a bug, and must not look like a reply. */
+/** The engine only throws RequestError. Any other error is a bug, and must not be mistaken for a server response. */
 function asRequestError(error: unknown, method: Method): RequestError {
   if (error instanceof RequestError) return error
   throw error instanceof Error ? error : new Error(`unexpected ${method} failure`)

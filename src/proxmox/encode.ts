@@ -12,7 +12,7 @@ export function encodePath(path: string): string | undefined {
   for (const segment of segments) {
     const plain = segment.replaceAll(/%2f/gi, '/')
     if (plain === '' || plain === '.' || plain === '..') return undefined
-    // Half of a surrogate pair cannot be encoded. It is replaced by the same character that a URL would contain.
+    // A lone surrogate cannot be encoded, so replace it with U+FFFD, as URLs do.
     encoded.push(encodeURIComponent(plain.replaceAll(/\p{Surrogate}/gu, '\uFFFD')))
   }
 
@@ -20,8 +20,9 @@ export function encodePath(path: string): string | undefined {
 }
 
 /**
- * Encodes parameters as `application/x-www-form-urlencoded`, for queries and bodies (docs/proxmox/api.md, "Parameters"). A
- * `*-list` parameter is a text with commas, which the caller joins; arrays are only for parameters of the type `array`.
+ * Encodes parameters as `application/x-www-form-urlencoded`, for queries and bodies (docs/proxmox/api.md,
+ * "Parameters").
+ * Pass a `*-list` parameter as a comma-separated string. Arrays are only for parameters of the type `array`.
  */
 export function encodeForm(params: Params | undefined): string {
   if (!params) return ''

@@ -5,13 +5,13 @@ import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprin
 import type {EndpointKnowledge, EndpointMemory, LearnedNode} from './endpoint-memory.js'
 
 export interface EndpointMemoryOptions {
-  /** Returns a unique part for the name of the temporary file. */
+  /** Returns a unique string for the name of the temporary file. */
   unique(): string
   /** Returns false for a file that another user could have written: the file decides where credentials are sent. */
   isTrusted(file: string): boolean
 }
 
-/** Remembers endpoints in a private JSON file. Errors are ignored. */
+/** Caches the learned endpoints in a private JSON file. Read and write errors are ignored. */
 export function endpointMemoryFile(file: string, {isTrusted, unique}: EndpointMemoryOptions): EndpointMemory {
   return {
     load() {

@@ -1,12 +1,18 @@
 /** Addresses and fingerprints that were learned from the cluster; not secret. */
 export interface EndpointKnowledge {
-  /** The configured fingerprint that all this was verified with. If the configuration has another one, the knowledge is discarded. */
+  /**
+   * The configured fingerprint that these entries were verified with. The cache is discarded if the configured
+   * fingerprint changes.
+   */
   readonly anchor?: string
   /** Learned addresses and fingerprints of each node. */
   readonly nodes: Readonly<Record<string, LearnedNode>>
   /** The verified fingerprint of each endpoint. */
   readonly pins: Readonly<Record<string, string>>
-  /** Endpoints that did not answer although another one did, with the time in ms since 1970. They are tried last for some minutes. */
+  /**
+   * When each endpoint last failed while another one worked, in ms since 1970. These endpoints are tried last for a few
+   * minutes.
+   */
   readonly failed: Readonly<Record<string, number>>
 }
 
@@ -16,8 +22,8 @@ export interface LearnedNode {
 }
 
 /**
- * Keeps what was learned about endpoints between runs. Its methods do not throw, because commands also work without this
- * knowledge, only some seconds slower.
+ * Caches the learned endpoints between runs. Its methods never throw, because commands also work without the cache,
+ * just a few seconds slower.
  */
 export interface EndpointMemory {
   load(): EndpointKnowledge | undefined

@@ -65,8 +65,8 @@ export class EndpointList {
   }
 
   /**
-   * Returns the addresses in the order in which they are tried: the one that answered last, then the configured ones, then the
-   * learned ones. Those that failed in the last few minutes come at the end.
+   * Returns the addresses in connection order: the last working endpoint, the configured ones, then the learned ones.
+   * Endpoints that failed in the last few minutes go to the end.
    */
   order(): readonly string[] {
     const urls = [...this.#configured.map((endpoint) => endpoint.url), ...this.#learned()]
@@ -81,7 +81,7 @@ export class EndpointList {
     if (own !== undefined) return {kind: 'pin', fingerprint: own}
     const {trust} = this.#settings
     if (trust.kind !== 'pin') {
-      // Certificates do not have to contain learned addresses, so the fingerprint that the cluster reported is the better proof.
+      // A certificate need not list a learned address, so prefer the fingerprint that the cluster reported.
       const pin = index === -1 ? this.#nodePin(url) : undefined
       return pin === undefined ? trust : {kind: 'pin', fingerprint: pin}
     }
@@ -108,7 +108,7 @@ export class EndpointList {
     )
   }
 
-  /** Records that an endpoint accepted the connection, and that those tried before it did not. */
+  /** Records that an endpoint accepted the connection, and that the endpoints tried before it failed. */
   answered(url: string, failedBefore: readonly string[], fingerprint: string | undefined): void {
     this.#current = url
     delete this.#failed[url]
@@ -188,7 +188,8 @@ export class EndpointList {
       .map((trust) => (trust.kind === 'pin' ? trust.fingerprint : ''))
     return nodes.flatMap(({endpoint, fingerprint}) => {
       if (endpoint === undefined || fingerprint === undefined || configured.has(endpoint)) return []
-      // Avoids trying a node twice that is configured under another name, unless all nodes share a certificate.
+      // Skip a node that is already configured under another name. The fingerprint identifies it, unless nodes share a
+      // certificate.
       const shared = nodes.filter((node) => node.fingerprint === fingerprint).length > 1
       return pins.includes(fingerprint) && !shared ? [] : [endpoint]
     })

@@ -16,9 +16,9 @@ import type {Channel} from './web-socket.js'
 
 export interface EngineDeps {
   readonly clock: Clock
-  /** 0..1, for jitter. */
+  /** Returns a random number from 0 to 1, for retry jitter. */
   readonly random: () => number
-  /** One line per request, without secrets. */
+  /** Receives one log line per request, without secrets. */
   readonly onDebug?: ((line: string) => void) | undefined
   readonly endpointMemory?: EndpointMemory | undefined
   readonly onSlowAnswer?: OnSlowAnswer | undefined
@@ -31,7 +31,7 @@ export interface EngineDeps {
 
 export interface WriteRequest {
   readonly method: Method
-  /** Below `/api2/json`, not encoded. */
+  /** Path below `/api2/json`, not encoded. */
   readonly path: string
   readonly params: Params | undefined
 }
@@ -43,14 +43,14 @@ export interface RequestOptions {
 }
 
 export interface ChannelOptions extends RequestOptions {
-  /** Called with each message that arrives; the next one waits until a returned promise is settled. */
+  /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
 }
 
 export interface UploadOptions extends RequestOptions {
   /** Preferred node; others forward the request. */
   readonly node?: string | undefined
-  /** Called with how many bytes of the file the connection has taken. */
+  /** Called with the number of bytes of the file that were sent so far. */
   readonly onSent?: ((bytes: number) => void) | undefined
 }
 
@@ -60,16 +60,16 @@ interface Call {
   readonly path: string
   readonly params: Params | undefined
   readonly signal: AbortSignal | undefined
-  /** Safe to repeat, even if it is not a GET. */
+  /** True if the request is safe to retry although it is not a GET. */
   readonly harmless?: boolean
-  /** The body can be read only once. */
+  /** True if the request body can be read only once. */
   readonly unrepeatable?: boolean
 }
 
 const CONNECT_TIMEOUT_MS = 3000
 const TIMEOUT_MS = 40_000
 const MAX_CONNECTIONS = 8
-/** The Date header has whole seconds, and is slightly old. */
+/** The Date header has a resolution of one second, and is slightly out of date when it arrives. */
 const CLOCK_PRECISION_MS = 2000
 const MAX_ANSWER_BYTES = 128 * 2 ** 20
 
@@ -115,8 +115,8 @@ export class Engine {
   }
 
   /**
-   * Asks the first endpoint for the fingerprints of the other nodes while it is reachable. If it fails later, no trusted node is
-   * left to ask.
+   * Fetches the other nodes' fingerprints from the first endpoint while it is reachable. If it goes down later, no
+   * other trusted source is left.
    */
   async #learnPins(asked: string): Promise<void> {
     if (this.#hasAskedForPins || asked === '/nodes' || !this.#settings.credentials || !this.endpoints.lacksPins) return
@@ -200,7 +200,10 @@ export class Engine {
     return outcome
   }
 
-  /** The server's clock in ms since 1970, calculated from its last reply. Our own clock if the two are about the same. */
+  /**
+   * The server's time in ms since 1970, derived from its last response. Returns the local time if the two clocks
+   * roughly agree.
+   */
   serverTime(): number {
     return this.#deps.clock.now() + this.#serverAheadMs
   }
@@ -280,7 +283,7 @@ export class Engine {
     return this.#through(this.endpoints.order(), call, (endpoint) => this.#exchange(endpoint, http, call))
   }
 
-  /** Tries one endpoint after the other until one accepts a connection. The request itself is never sent twice. */
+  /** Tries the endpoints in order until one accepts a connection. The request itself is never sent twice. */
   async #through(
     endpoints: readonly string[],
     call: Call,
@@ -356,7 +359,7 @@ export class Engine {
 
   #exchangeProblem(problem: ExchangeProblem): Problem {
     if (problem.kind !== 'not-connected') return problem
-    // Requests that fail because of closing say nothing about the endpoint.
+    // A request that fails because we closed the connection must not count against the endpoint.
     return this.#closed ? {kind: 'aborted', sent: false} : {...problem, attempts: []}
   }
 
@@ -390,7 +393,7 @@ export class Engine {
     const {credentials} = this.#settings
     if (!credentials) return new NoAuthenticator()
     if (credentials.kind === 'token') return new TokenAuthenticator(credentials)
-    // This module is loaded only if needed, because most users have an API token.
+    // Load ticket authentication lazily, because most users have an API token.
     return import('./ticket.js').then(
       ({TicketAuthenticator}) =>
         new TicketAuthenticator(credentials, {
@@ -411,7 +414,7 @@ export class Engine {
     else if (path === '/nodes') this.endpoints.harvestNodes(data)
   }
 
-  /** Creates an error without secrets. They are removed, because a server may quote parameters in its message. */
+  /** Creates a RequestError with all secrets redacted, because a server may quote parameters in its message. */
   #error(problem: Problem, call: Call, endpoint: string | undefined): RequestError {
     const secrets = this.#secretsOf(call)
     const clean = (text: string): string => redact(text, secrets)
@@ -459,7 +462,7 @@ export class Engine {
   }
 }
 
-/** Adds the list of attempts, which a single exchange does not know. */
+/** Converts the problem of a single HTTP exchange to a `Problem`, by adding the list of attempts. */
 function asProblem(problem: ExchangeProblem | Problem): Problem {
   return problem.kind === 'not-connected' ? {attempts: [], ...problem} : problem
 }

@@ -24,8 +24,9 @@ export interface ServerCertificate {
 }
 
 /**
- * Reads the certificate of a server, so that a user can check it. The connection is closed after the handshake, so neither a
- * request nor credentials are sent.
+ * Reads the certificate of a server, so that a user can check it. The connection is closed after the handshake, so
+ * neither a request nor credentials are sent.
+ * Fails with `usage` for an invalid URL, `unreachable` if the handshake fails, or `interrupted`.
  * @param url `https://host[:port]`; the default port is 8006
  * @param timeoutMs time limit for each of up to two handshakes; default: 5000
  */
@@ -54,7 +55,7 @@ async function probe(given: string, timeoutMs: number, signal: AbortSignal | und
 
 type PeerCertificate = NonNullable<ReturnType<tls.TLSSocket['getPeerX509Certificate']>>
 
-/** Accepts any certificate; whether the system trusts it is only reported. */
+/** Performs a TLS handshake that accepts any certificate, and reports whether the system trusts it. */
 function handshake(
   url: string,
   timeoutMs: number,

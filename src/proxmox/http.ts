@@ -63,7 +63,7 @@ export class HttpEndpoint {
     this.#endpoint = endpoint
     this.#limits = limits
     this.#agent = new https.Agent({keepAlive: true, maxFreeSockets: limits.maxConnections, timeout: IDLE_MS})
-    // The callback is called only after the certificate was checked, so that the agent cannot write the request before.
+    // Hand the socket to the HTTP agent only after the certificate is verified, so that no request is written earlier.
     const createConnection = (
       _options: unknown,
       callback: (error: Error | null, socket?: TLSSocket) => void,
@@ -137,7 +137,7 @@ export class HttpEndpoint {
   }
 
   #leave(): void {
-    // Hands the connection slot to the next waiting request directly, so that no other request can take it.
+    // Hand the connection slot directly to the next queued request, so that a new request cannot jump the queue.
     const next = this.#waiting.shift()
     if (next) next()
     else this.#active--
@@ -221,7 +221,7 @@ export class HttpEndpoint {
           finish(() => resolve(replyOf(message, Buffer.concat(chunks), maxAnswerBytes)))
         })
       })
-      // The request may be destroyed without an error, e.g. by this program. The promise must be settled in this case, too.
+      // A request can be destroyed without an error, e.g. by our own code. The promise must still settle.
       call.on('close', () => {
         if (!response?.complete) fail(new Error('closed'))
       })
@@ -239,7 +239,7 @@ export class HttpEndpoint {
 async function replyOf(message: IncomingMessage, bytes: Buffer, maxAnswerBytes: number): Promise<HttpReply> {
   const {headers, statusCode: status = 0, statusMessage: reason = ''} = message
   const head = {status, reason, date: headers.date, retryAfter: headers['retry-after']}
-  // The journal is always compressed, even if the request does not accept that.
+  // Proxmox VE always compresses the journal, even if the request does not accept gzip.
   if (headers['content-encoding'] !== 'gzip') return {...head, body: bytes.toString('utf8')}
   const {gunzipSync} = await import('node:zlib')
   try {

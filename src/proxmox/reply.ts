@@ -3,7 +3,7 @@ import type {Problem} from './request-error.js'
 
 /** A reply of Proxmox VE. */
 export interface Reply {
-  /** Data of the response, which were not checked. Numbers may be strings, and booleans 1, 0 or missing. */
+  /** The unvalidated `data` of the response. Numbers may be strings, and booleans may be 1, 0 or missing. */
   readonly data: unknown
   /** Total number of entries, for paged lists and task logs. */
   readonly total?: number
@@ -12,7 +12,7 @@ export interface Reply {
   readonly message?: string
 }
 
-/** Reads an HTTP response: a reply of Proxmox VE, or a problem. */
+/** Parses an HTTP response into a Proxmox VE reply, or into the problem that it reports. */
 export function readReply(http: HttpReply): {reply: Reply} | {problem: Problem} {
   const {status, reason, body} = http
   const json = parseObject(body)
@@ -78,7 +78,10 @@ function isProxyStatus(status: number): boolean {
   return [413, 429, 502, 503, 504].includes(status) || (status >= 520 && status <= 527)
 }
 
-/** Returns the delay of a `Retry-After` header in seconds. The header contains a number, or a date by the clock of the sender. */
+/**
+ * Returns the delay of a `Retry-After` header in seconds. The header contains either a number or a date, which is
+ * relative to the sender's clock.
+ */
 function secondsUntil(retryAfter: string | undefined, date: string | undefined): number | undefined {
   if (retryAfter === undefined) return undefined
   const seconds = /^\d{1,9}$/.test(retryAfter)
@@ -104,7 +107,10 @@ function textMap(value: unknown): Record<string, string> | undefined {
   return errorsByParameter(value as Record<string, unknown>)
 }
 
-/** Proxmox VE 9.2 names a parameter that only one type has together with that type: `oneOf[node-affinity].nodes`. */
+/**
+ * Maps errors to plain parameter names. Proxmox VE 9.2 prefixes a type-specific parameter with its type:
+ * `oneOf[node-affinity].nodes`.
+ */
 export function errorsByParameter(errors: Readonly<Record<string, unknown>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(errors).map(([name, text]) => [name.replace(/^oneOf\[[^\]]*\]\./, ''), String(text).trim()]),

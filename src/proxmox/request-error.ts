@@ -7,23 +7,23 @@ export type NotConnectedReason = 'closed' | 'dns' | 'other' | 'refused' | 'reset
 export interface Attempt {
   readonly endpoint: string
   readonly reason: NotConnectedReason | 'untrusted'
-  /** Node's or OpenSSL's code. */
+  /** The error code from Node.js or OpenSSL. */
   readonly code?: string
 }
 
 /**
- * Why a request failed. With every kind but `lost`, `status`, `proxy` and `protocol` it is certain that the server did nothing;
- * for `aborted`, `sent` tells.
+ * Why a request failed. The server may have acted after `lost`, `status`, `proxy` and `protocol`, and after `aborted`
+ * if `sent` is true. After any other kind, it certainly did nothing.
  */
 export type Problem =
-  /** Nothing was sent: no endpoint took a connection. */
+  /** No endpoint accepted a connection; nothing was sent. */
   | {
       readonly kind: 'not-connected'
       readonly reason: NotConnectedReason
       readonly code?: string
       readonly attempts: readonly Attempt[]
     }
-  /** Nothing was sent: the certificate isn't the pinned one. */
+  /** The certificate does not match the pinned fingerprint; nothing was sent. */
   | {readonly kind: 'certificate-changed'; readonly expected: string; readonly actual: string}
   /** The certificate is not trusted; nothing was sent. */
   | {readonly kind: 'certificate-untrusted'; readonly code: string; readonly actual?: string}
@@ -65,7 +65,9 @@ export type Problem =
 
 /** A failed request. The error contains no parameters, headers or secrets, so it can be printed. */
 export class RequestError extends Error {
-  /** Compares the name of the class, because modules that are loaded later may have another copy of it when the program runs from source. */
+  /**
+   * Compares class names, because lazily loaded modules can have their own copy of this class when running from source.
+   */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return value instanceof Error && value.name === 'RequestError' && 'problem' in value
   }
@@ -96,8 +98,8 @@ export class RequestError extends Error {
       case 'proxy':
         return isTurnedAway(this.problem)
       case 'status':
-        // 501 means that the method does not exist, and 595 that the node did not get the request. Before a 500, a part may have
-        // been done.
+        // 501 means that the method does not exist, and 595 that the node did not get the request. A 500 can follow a
+        // partial change.
         return this.problem.status < 500 || this.problem.status === 501 || this.problem.status === 595
 
       default:
@@ -118,8 +120,8 @@ export function isTurnedAway({status}: Extract<Problem, {kind: 'proxy'}>): boole
 export const TASK_NOT_STARTED = /^(?:got no worker upid|got strange worker upid|starting worker failed: )/
 
 /**
- * Proxmox VE waits ten seconds for a lock. Requests take it before they change anything, except for some storage
- * requests.
+ * Matches Proxmox VE's error after waiting ten seconds for a lock. Requests lock before they change anything, except
+ * for some storage requests.
  */
 export const LOCK_TIMEOUT =
   /^(?:can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\/[^']+' - got timeout|(?:[\w ]{1,40} failed: )?cfs-lock '(?:file|domain)-[\w.-]+' error: got lock request timeout)/

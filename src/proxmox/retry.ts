@@ -1,16 +1,16 @@
 import {isTurnedAway, LOCK_TIMEOUT, TASK_NOT_STARTED, type Method, type Problem} from './request-error.js'
 
 const ATTEMPTS = 3
-/** Maximum number of attempts if a task process does not start. On a busy node, this happens to one in ten. */
+/** Maximum number of attempts if a task's worker process does not start. On a busy node, one in ten starts fails. */
 const START_ATTEMPTS = 6
 const FIRST_PAUSE_MS = 250
 /** Maximum number of attempts while a server restarts. For some seconds it refuses connections, or its reverse proxy answers with 502. */
 const RESTART_ATTEMPTS = 6
-/** Maximum delay requested by a server that is waited for. Longer ones are reported as a failure. */
+/** Longest `Retry-After` delay to honor. A longer delay is reported as a failure. */
 const MAX_RETRY_AFTER_SECONDS = 30
 
 /**
- * Errors of the proxy to another node, or no reply from it. A retry is worthwhile if the error came quickly (docs/proxmox/api.md,
+ * Statuses for a failed forward to another node. A retry is worthwhile if the error came quickly (docs/proxmox/api.md,
  * "Status codes").
  */
 const PROXY_STATUSES = new Set([595, 596, 599])
@@ -85,7 +85,7 @@ function isPassing(
       )
 
     case 'lost':
-      // After a timeout, one more attempt shows whether the endpoint is still there; a third one would add nothing.
+      // Retry a timeout only once: that shows whether the endpoint is still up.
       return repeatable && (problem.reason === 'reset' || attempt === 1)
 
     case 'status':

@@ -3,7 +3,7 @@ export type SecondFactorKind = 'recovery' | 'totp' | 'yubico'
 
 export interface SecondFactorChallenge {
   readonly username: string
-  /** The account's second factors that can be typed. */
+  /** The account's second factors that can be entered on a terminal. */
   readonly kinds: readonly SecondFactorKind[]
   /** Numbers of the unused recovery keys. */
   readonly recoveryKeys?: readonly number[]

@@ -7,7 +7,7 @@ export type Trust = PinnedTrust | {readonly kind: 'ca'; readonly pem: string} | 
 export interface PinnedTrust {
   readonly kind: 'pin'
   readonly fingerprint: string
-  /** Fingerprints of further nodes. Each endpoint must have one of all these fingerprints. */
+  /** Fingerprints of the other nodes. An endpoint may present any of the pinned fingerprints. */
   readonly others?: readonly string[]
 }
 
@@ -33,7 +33,7 @@ export interface EndpointSettings {
 export interface ConnectionSettings {
   /** Endpoints in the order they are tried. */
   readonly endpoints: readonly (string | EndpointSettings)[]
-  /** A single fingerprint is that of the first endpoint. Those of the others are learned from it. */
+  /** A single fingerprint applies to the first endpoint, which then reports the fingerprints of the others. */
   readonly trust: Trust
   /** Absent for the few paths that need no login. */
   readonly credentials?: Credentials

@@ -1,14 +1,14 @@
 import type {Clock} from '../domain/time/clock.js'
 import {RequestError, type Method} from './request-error.js'
 
-/** Called after a long time without a response. Its return value is called at the end of the request. */
+/** Called when a request is slow. Returns a callback that runs when the request ends. */
 export type OnSlowAnswer = (seconds: number) => (answered: boolean) => void
 
 const SLOW_SECONDS = 10
 /** A write may wait ten seconds for a lock before the server refuses it. */
 const SLOW_WRITE_SECONDS = 15
 
-/** Reports requests without a response, including their repetitions. */
+/** Runs a request, including its retries, and reports it if no response arrives for a long time. */
 export async function tellingIfSlow<T>(
   method: Method,
   request: () => Promise<T>,
@@ -30,7 +30,7 @@ export async function tellingIfSlow<T>(
     onEnd?.(error instanceof RequestError && problem.kind === 'status' && problem.status < 595)
     throw error
   } finally {
-    // The reason is a text, because without one, each abort would create an error with a stack trace.
+    // Pass a string as the reason. Otherwise each abort would create an error with a stack trace.
     over.abort('answered')
   }
 }

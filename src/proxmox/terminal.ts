@@ -4,7 +4,7 @@ import type {Channel} from './web-socket.js'
 
 /** Address of a terminal that `termproxy` has started. */
 export interface TerminalAddress {
-  /** The endpoint that started the terminal: no other knows it (docs/proxmox/api.md, "Consoles"). */
+  /** The endpoint that started the terminal. No other endpoint can connect to it (docs/proxmox/api.md, "Consoles"). */
   readonly endpoint: string
   /** Path of the guest or node below `/api2/json`, e.g. `/nodes/pve1/lxc/200`. */
   readonly path: string

@@ -7,7 +7,10 @@ import {RequestError, type Method} from './request-error.js'
 import type {AskSecondFactor, SecondFactorKind} from './second-factor.js'
 import type {Credentials} from './settings.js'
 
-/** Age from which the next request renews the ticket. Tickets are valid for two hours, so even slow requests do not find them expired. */
+/**
+ * A ticket older than this is renewed by the next request. Tickets are valid for two hours, which leaves a margin for
+ * slow requests.
+ */
 const RENEW_AFTER_MS = 60 * 60_000
 const EXPIRES_AFTER_MS = 119 * 60_000
 const CODE_ATTEMPTS = 3
@@ -88,7 +91,7 @@ export class TicketAuthenticator implements Authenticator {
     return this.#ticket
   }
 
-  /** The old ticket is used as the password, without a second factor. */
+  /** Renews a ticket by sending it as the password, which needs no second factor. */
   async #renew(held: Ticket): Promise<Ticket | undefined> {
     const age = this.#deps.clock.now() - held.issuedAt
     if (age >= EXPIRES_AFTER_MS) return undefined
@@ -133,7 +136,7 @@ export class TicketAuthenticator implements Authenticator {
   }
 
   #post(params: Params, harmless: boolean): Promise<Reply> {
-    // Needed by 7.x; ignored by later releases.
+    // Proxmox VE 7 needs `new-format`; later releases ignore it.
     return this.#deps.login({username: this.#username, 'new-format': true, ...params}, {harmless})
   }
 

@@ -7,8 +7,9 @@ import {afterWaiting} from '../domain/time/time-limit.js'
 import type {NotConnectedReason} from './request-error.js'
 
 /**
- * How to verify the certificate of one endpoint. `any-of` accepts each of several fingerprints, for an endpoint of a known
- * cluster that was never contacted before. `any` accepts every certificate, and is only for reading one without sending anything.
+ * How to verify the certificate of one endpoint. `any-of` accepts any fingerprint in a list, for the first contact with
+ * a node of a known cluster. `any` accepts every certificate, and is only for reading a certificate without sending a
+ * request.
  */
 export type EndpointTrust =
   | {readonly kind: 'pin'; readonly fingerprint: string}
@@ -108,12 +109,16 @@ export function dial(
   return socket
 }
 
-/** Shared by all connections to pinned certificates, because creating it costs a fifth of a handshake. */
+/**
+ * The TLS context for all pinned connections. It is shared, because creating one takes a fifth of the time of a
+ * handshake.
+ */
 const contextWithoutCas = memoize((_: void) => tls.createSecureContext({ca: []}))
 
 /**
- * If a fingerprint is expected, it is compared after the handshake. The empty list of CAs saves the time to parse those of the
- * system. Sessions are not resumed, because the server would then send no certificate to compare.
+ * Returns the TLS options for a trust setting. A pinned fingerprint is compared after the handshake, so an empty CA
+ * list avoids parsing the system's CAs. Sessions are not resumed, because the server would then send no certificate to
+ * compare.
  */
 function verification(trust: EndpointTrust): tls.ConnectionOptions {
   switch (trust.kind) {

@@ -9,8 +9,8 @@ import type {Problem} from './request-error.js'
 import {dial, type DialError, type DialRequest} from './tls.js'
 
 /**
- * A form with one file, which is its last part. The server accepts the fields only in a certain order (docs/proxmox/files.md,
- * "Uploads"), so the order of the caller is kept.
+ * A multipart form whose last part is a file. The fields are sent in the caller's order, because the server requires a
+ * specific one (docs/proxmox/files.md, "Uploads").
  */
 export interface UploadForm {
   readonly fields: readonly (readonly [name: string, value: string])[]
@@ -158,7 +158,7 @@ class Upload {
     this.#await(STALL_MS)
     return new Promise((resolve) => {
       const done = (): void => {
-        // While the next data are read from the source, there is no time limit, because a pipe can be slow.
+        // Suspend the stall timeout while reading from the source, because a pipe can be slow.
         if (!this.#answering) clearTimeout(this.#timer)
         this.#call.off('close', done)
         resolve()
@@ -169,7 +169,7 @@ class Upload {
     })
   }
 
-  /** Reads the response. If it arrives before everything was sent, it is a refusal, and the upload stops. */
+  /** Reads the response. An early response means that the server refused the file, so the upload stops. */
   #read(message: IncomingMessage): void {
     this.#answering = true
     this.#await(this.#request.timeoutMs)

@@ -5,11 +5,11 @@ import type {TerminalEnd} from '../domain/shell/terminal.js'
 import type {ExchangeProblem, HttpReply} from './http.js'
 import {DialError, dial, type DialRequest} from './tls.js'
 
-/** Bytes in both directions over a websocket. */
+/** A two-way byte stream over a websocket. */
 export interface Channel {
   /** Sends one message, unfragmented. Resolves at once if little is queued, otherwise when the message was sent. */
   send(bytes: Uint8Array): Promise<void>
-  /** Sends a ping. If the last one had no answer, the connection counts as lost. */
+  /** Sends a ping. If the previous ping got no pong, the connection is treated as lost. */
   probe(): void
   readonly closed: Promise<TerminalEnd>
   /** Closes the connection properly. Resolves when it is closed, after a second at most. */
@@ -19,13 +19,13 @@ export interface Channel {
 }
 
 export interface ChannelRequest extends DialRequest {
-  /** Called with each message that arrives; the next one waits until a returned promise is settled. */
+  /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
 }
 
 /** The server accepts frames of up to 128 KiB. */
 const MAX_MESSAGE = 1024 * 1024
-/** Number of waiting bytes above which the sender must pause. */
+/** The sender must pause when more than this many bytes are queued. */
 const HIGH_WATER = 256 * 1024
 const LEAVE_MS = 1000
 const NO_CLOSE_FRAME = 1006
@@ -121,7 +121,7 @@ class Opening {
     webSocket.once('open', () => this.settle(channel))
   }
 
-  /** Opens the connection. The callback is called only after the certificate was verified, so that the request cannot be written before. */
+  /** Opens the connection. Calls back only after the certificate is verified, so that no request is written earlier. */
   #dial(callback: DialCallback): undefined {
     const {connectTimeoutMs, endpoint, trust} = this.#request
     try {

@@ -28,7 +28,7 @@ export interface ApiMethodDescription {
   readonly parameters: readonly ApiParameter[]
 }
 
-/** Sends requests to any path of the API, also to those that no other command uses. */
+/** Sends requests to arbitrary API paths, for `homelab proxmox api`. */
 export class ApiRepository {
   constructor(private readonly connection: Pick<Connection, 'request'>) {}
 
@@ -62,7 +62,7 @@ export class ApiRepository {
         : errAsync(
             failure(
               'invalid-parameter',
-              `${method.toUpperCase()} ${path} does not take these parameters: ${all.join('; ')}`,
+              `${method.toUpperCase()} ${path} does not accept these parameters: ${all.join('; ')}`,
               {
                 hint: `See: homelab proxmox api ${method} ${shellWord(path)} --help`,
                 details: {parameters: Object.keys(errors)},
@@ -73,13 +73,13 @@ export class ApiRepository {
   }
 }
 
-/** Replaces the hint of a failure: here the user has chosen path and parameters, not a command. */
+/** Replaces a failure's hint with one that fits a raw API call, where the user chose the path and parameters. */
 function withApiHint(failed: Failure): Failure {
   const isUnknownCall = failed.kind === 'not-supported' && failed.details?.['status'] === 501
   if (!isUnknownCall && failed.kind !== 'invalid-parameter') return failed
   const hint = isUnknownCall
     ? 'Not every release has every path; see: homelab proxmox api paths'
-    : 'To see what the call takes, run it with --help'
+    : 'To list the parameters of this path, run the command with --help'
   return {...failed, hint}
 }
 

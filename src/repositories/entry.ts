@@ -30,7 +30,9 @@ export interface EntryRequest {
   readonly parameters: Parameters
 }
 
-/** Entries of the configuration, all in the same way: see `EntryKind`. */
+/**
+ * Reads and changes configuration entries of any type, such as users or firewall rules, as described by an `EntryKind`.
+ */
 export class EntryRepository {
   constructor(private readonly connection: Pick<Connection, 'request'>) {}
 
@@ -132,7 +134,9 @@ export class EntryRepository {
     })
   }
 
-  /** Parameters that unset fields: `delete`, or empty values if the method does not have it. */
+  /**
+   * Returns the parameters that unset fields: `delete`, or empty values if the API method has no `delete` parameter.
+   */
   async emptied({method, path}: EntryRequest, names: readonly string[], release: string): Promise<Parameters> {
     if (names.length === 0) return {}
     const type = await parameterType({release, method, path}, 'delete')
@@ -174,7 +178,10 @@ export class EntryRepository {
   }
 }
 
-/** A flag that is on whenever it is sent can only be switched off by deleting it. */
+/**
+ * The server enables some flags whenever they are sent, whatever their value. Such a flag must be deleted to disable
+ * it.
+ */
 function withoutOffFlags({fields}: EntryKind, parameters: Parameters, isNew: boolean): Parameters {
   const off = Object.values(fields).flatMap(({api, isOnIfSent}) => (isOnIfSent && parameters[api] === '0' ? api : []))
   const rest = Object.fromEntries(Object.entries(parameters).filter(([name]) => !off.includes(name)))

@@ -36,9 +36,9 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'certificate-changed':
       return failure(
         'certificate-changed',
-        `${cannot}: ${error.endpoint ?? 'the server'} shows another certificate than the one that is trusted. Nothing was sent to it`,
+        `${cannot}: ${error.endpoint ?? 'the server'} presented a certificate that does not match the trusted one. Nothing was sent`,
         {
-          hint: `Trusted ${problem.expected}, shown ${problem.actual}. If the certificate was renewed, compare it on the node with "openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256" and trust it: homelab auth login ${error.endpoint ?? 'URL'}`,
+          hint: `Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256" and trust it: homelab auth login ${error.endpoint ?? 'URL'}`,
           details: {endpoint: error.endpoint, expected: problem.expected, actual: problem.actual},
         },
       )
@@ -60,13 +60,13 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'lost':
       if (write) return unknownOutcome(error, what, describe(problem))
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
-        hint: 'The server was reached and then fell silent. Try again in a moment',
+        hint: 'The server accepted the connection, then stopped responding. Try again in a moment',
         details: {reason: 'lost', endpoint: error.endpoint},
       })
 
     case 'unfinished':
-      return failure('unreachable', `${cannot}: ${describe(problem)}, so nothing of it was stored`, {
-        hint: 'Try again; the way to the server broke while the file was on it',
+      return failure('unreachable', `${cannot}: ${describe(problem)}, so nothing was stored`, {
+        hint: 'The connection failed during the upload. Try again',
         details: {reason: 'unfinished', endpoint: error.endpoint, sentBytes: problem.sentBytes},
       })
 
@@ -84,7 +84,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       if (write && problem.status === 200) return unknownOutcome(error, what, describe(problem))
       return failure(
         'protocol-error',
-        `${cannot}: ${error.endpoint ?? 'the server'} does not answer like Proxmox VE: ${problem.detail}`,
+        `${cannot}: ${error.endpoint ?? 'the server'} did not send a Proxmox VE response: ${problem.detail}`,
         {
           hint: 'Is this the address of a Proxmox VE server, with its port (8006)? Add --debug to see the requests',
           details: {endpoint: error.endpoint, status: problem.status},
@@ -101,7 +101,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
     case 'second-factor':
       if (problem.refused === true) {
         return failure('authentication', 'wrong code for the second factor', {
-          hint: 'Codes are valid for a short time, and only once. Too many wrong ones lock the account',
+          hint: 'Each code works once and expires quickly. Too many wrong codes lock the account',
           details: {reason: 'second-factor-refused', methods: problem.methods},
         })
       }
@@ -109,8 +109,8 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       return failure('authentication', `${cannot}: the login needs a second factor`, {
         hint:
           problem.methods.length > 0
-            ? 'Run it on a terminal, where the code can be asked for, or use an API token: homelab auth login URL'
-            : 'This account has second factors that need a browser only. Use an API token',
+            ? 'Run the command in a terminal to enter the code, or use an API token: homelab auth login URL'
+            : 'The second factors of this account only work in a browser. Use an API token',
         details: {reason: 'second-factor', methods: problem.methods},
       })
 
@@ -143,7 +143,7 @@ export function meaningOfTaskExit(exitStatus: string): Meaning {
   }
 
   if (text === 'job errors' || /^migration (?:aborted|problems)$/.test(text)) {
-    return {kind: 'task-failed', details: {reason: 'see-log'}, hint: 'The reason is in the log of the task'}
+    return {kind: 'task-failed', details: {reason: 'see-log'}, hint: 'The task log shows the reason'}
   }
 
   const meaning = meaningOf(text)
@@ -173,7 +173,7 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
   if (status === 403) return forbidden(cannot, text, details)
   if (status >= 595 && status <= 599) return fromProxy(error, problem, what)
 
-  // The message of a refused parameter shows whether the reason is something else than a bad value.
+  // A parameter error can report a problem other than a bad value, such as a lock. Its text shows which.
   const fields = Object.entries(errors ?? {})
   const special = fields.map(([, fieldText]) => meaningOf(fieldText)).find((meaning) => meaning !== undefined)
   const said =
@@ -189,31 +189,31 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
     return withMeaning(meaning, cannot + said, details)
   if (status === 400) {
     return failure('invalid-parameter', cannot + (said || 'a parameter is not accepted'), {
-      hint: 'To see what the command takes, run it with --help',
+      hint: 'To list the accepted values, run the command with --help',
       details,
     })
   }
 
   if (status === 501) {
     return failure('not-supported', cannot + oneLine(text), {
-      hint: 'This version of Proxmox VE does not have it. See the version: homelab proxmox cluster status',
+      hint: 'This version of Proxmox VE does not support the request. To see the version: homelab proxmox cluster status',
       details,
     })
   }
 
   return failure('unexpected', cannot + (oneLine(text) || `the server answered ${status}`), {
-    hint: 'The words are those of Proxmox VE. The system log of the node may say more: journalctl -u pvedaemon -u pveproxy',
+    hint: 'This error comes from Proxmox VE. For details, run on the node: journalctl -u pvedaemon -u pveproxy',
     details,
   })
 }
 
-/** The configuration is changed even if the running guest could not apply the new value. */
+/** Explains that a failed hotplug still changed the configuration, as a pending value. */
 function pendingHint(path: string, fields: readonly (readonly [string, string])[]): string | undefined {
   const keys = fields.flatMap(([name, text]) => (/^unable to hotplug |^hotplug problem/.test(text) ? [name] : []))
   const [, type, vmid] = /^\/nodes\/[^/]+\/(qemu|lxc)\/(\d+)\/config$/.exec(path) ?? []
   if (keys.length === 0 || vmid === undefined) return undefined
   const revert = `homelab proxmox ${type === 'lxc' ? 'lxc' : 'vm'} config set ${vmid} --revert ${shellWord(keys.join(','))}`
-  return `The change is pending, and made at the next start of the guest. To discard it: ${revert}`
+  return `The change is pending, and takes effect when the guest next starts. To discard it: ${revert}`
 }
 
 function unauthorized(
@@ -231,10 +231,10 @@ function unauthorized(
   }
 
   const expired = /expired|disabled/.test(text)
-  return failure('authentication', `${cannot}${text === '' ? 'the server does not know who asks' : oneLine(text)}`, {
+  return failure('authentication', `${cannot}${text === '' ? 'authentication failed' : oneLine(text)}`, {
     hint: expired
       ? 'The token or its user has expired or is disabled. Log in again: homelab auth login URL'
-      : 'The API token is unknown, or its secret wrong. Log in again: homelab auth login URL',
+      : 'The API token is unknown, or its secret is wrong. Log in again: homelab auth login URL',
     details: {...details, reason: expired ? 'credentials-expired' : 'credentials-refused'},
   })
 }
@@ -257,20 +257,20 @@ function forbidden(cannot: string, text: string, details: Readonly<Record<string
 
   if (/need proper ticket|user != root@pam|only allowed for root@pam/.test(text)) {
     return failure('permission', message, {
-      hint: 'An API token may not do this; log in with user and password, for some things as root@pam',
+      hint: 'API tokens cannot do this. Log in with a user name and password; some operations require root@pam',
       details: {...details, reason: /ticket/.test(text) ? 'ticket-needed' : 'root-only'},
     })
   }
 
   if (/pool '[^']+' does not exist/.test(text)) {
     return failure('not-found', message, {
-      hint: 'See which pools there are: homelab proxmox pool list',
+      hint: 'To list the pools: homelab proxmox pool list',
       details: {...details, reason: 'pool-unknown'},
     })
   }
 
   return failure('permission', message, {
-    hint: 'See what the user may do: homelab proxmox api get /access/permissions',
+    hint: 'To list your permissions: homelab proxmox api get /access/permissions',
     details: {...details, reason: 'forbidden'},
   })
 }
@@ -293,10 +293,14 @@ function fromProxy(error: RequestError, problem: Extract<Problem, {kind: 'status
   }
 
   if (brokenOff) {
-    return failure('unreachable', `Cannot ${what}: ${name} broke off its answer (${problem.status} ${text})`, {
-      hint: 'Either the node went down, or it has an error to report that is not plain ASCII, which Proxmox VE 8 cannot send: check names and paths',
-      details: {...details, reason: 'answer-broken-off'},
-    })
+    return failure(
+      'unreachable',
+      `Cannot ${what}: ${name} closed the connection during its response (${problem.status} ${text})`,
+      {
+        hint: 'The node may have gone down. Proxmox VE 8 also does this if an error message contains non-ASCII characters, so check names and paths',
+        details: {...details, reason: 'answer-broken-off'},
+      },
+    )
   }
 
   return failure('unreachable', `Cannot ${what}: ${name} does not answer (${problem.status} ${text})`, {
@@ -312,7 +316,7 @@ function unknownOutcome(
   details: Readonly<Record<string, unknown>> = {},
 ): Failure {
   return failure('outcome-unknown', `Unknown whether this was done: ${what}: ${why}`, {
-    hint: 'The request was not repeated. Look for its task before trying again: homelab proxmox task list',
+    hint: 'The request was not retried. Check whether it started a task before you try again: homelab proxmox task list',
     details: {
       ...details,
       ...(error.endpoint !== undefined && {endpoint: error.endpoint}),
@@ -329,11 +333,11 @@ function proxyDetails({retryAfterSeconds, status}: ProxyProblem): Readonly<Recor
 }
 
 function proxyHint({retryAfterSeconds, status}: ProxyProblem): string {
-  const direct = 'use the address of a node itself, with port 8006'
+  const direct = 'connect directly to a node on port 8006'
   if (status === 413) return `The proxy limits the size of requests. Raise its limit, or ${direct}`
   if (status === 429) {
     const when = retryAfterSeconds === undefined ? 'in a moment' : `in ${Math.ceil(retryAfterSeconds)} seconds`
-    return `The proxy limits how many requests it takes. Try again ${when}, or ${direct}`
+    return `The proxy limits the request rate. Try again ${when}, or ${direct}`
   }
 
   return `The proxy works, but Proxmox VE behind it does not answer. Try again in a moment, or ${direct}`
@@ -349,19 +353,19 @@ function withMeaning(meaning: Meaning, message: string, details: Readonly<Record
 function untrustedHint({code, actual}: Extract<Problem, {kind: 'certificate-untrusted'}>, endpoint = 'URL'): string {
   return code === 'UNKNOWN_FINGERPRINT'
     ? `The fingerprint ${actual ?? ''} is not known yet. Connect to the first endpoint to learn it, or set it in the configuration`
-    : `See its fingerprint and trust it: homelab auth login ${endpoint}; or name the authority that signed it as caFile`
+    : `To review and trust the certificate: homelab auth login ${endpoint}; or set caFile to the CA that signed it`
 }
 
 function unreachableHint(problem: Extract<Problem, {kind: 'not-connected'}>): string {
   switch (problem.reason) {
     case 'dns':
-      return 'The name has no address. Check its spelling, or use the IP address'
+      return 'The host name does not resolve. Check its spelling, or use the IP address'
     case 'tls':
-      return 'Something answers there, but not with TLS as Proxmox VE does. Check the port: Proxmox VE listens on 8006'
+      return 'The service on this port does not use TLS. Check the port: Proxmox VE listens on 8006'
     case 'refused':
     case 'reset':
-      return 'The host is up, but nothing listens there. Check the port (8006) and whether pveproxy runs on it'
+      return 'The host is up, but nothing listens on this port. Check the port (8006) and that pveproxy is running'
     default:
-      return 'Check that the host is on, that the network leads there (VPN?) and that no firewall is in between. Add --debug to see what was tried'
+      return 'Check that the host is on, that your network or VPN can reach it, and that no firewall blocks it. Add --debug to see the connection attempts'
   }
 }

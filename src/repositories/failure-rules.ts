@@ -14,16 +14,16 @@ interface Rule {
   readonly pattern: RegExp
   readonly kind: FailureKind
   readonly reason: string
-  /** If it is a function, it gets the named groups of the pattern. */
+  /** What to do next. A function receives the named groups of the pattern. */
   readonly hint?: string | ((found: Readonly<Record<string, string>>) => string)
 }
 
-const SEE_STATUS = 'See who is online and whether there is a quorum: homelab proxmox cluster status'
-const AGAIN = 'Someone else is working on it. Try again in a moment'
+const SEE_STATUS = 'To check the nodes and the quorum: homelab proxmox cluster status'
+const AGAIN = 'Another operation holds the lock. Try again in a moment'
 
 /**
- * Proxmox VE reports errors only as sentences, with status 500 or as the exit status of a task. The first matching rule applies,
- * so special ones come before general ones: a lock that failed without quorum is about the quorum.
+ * Proxmox VE reports errors only as text, with status 500 or as the exit status of a task. The first matching rule
+ * wins, so specific rules come before general ones: a lock that failed for lack of quorum is a quorum error.
  */
 const RULES: readonly Rule[] = [
   // No quorum: reads still work, writes fail in one of three ways.
@@ -45,7 +45,7 @@ const RULES: readonly Rule[] = [
     pattern: TASK_NOT_STARTED,
     kind: 'task-failed',
     reason: 'task-not-started',
-    hint: 'The node could not start the task, and nothing was done. It may be overloaded; its log says more: homelab proxmox node syslog NODE',
+    hint: 'The node could not start the task, and nothing was done. The node may be overloaded. Check its log: homelab proxmox node syslog NODE',
   },
 
   // VMIDs that another client has just taken. Not every message contains the type of that guest.
@@ -72,16 +72,16 @@ const RULES: readonly Rule[] = [
     pattern: /unable to get any free VMID in range/,
     kind: 'no-capacity',
     reason: 'no-free-vmid',
-    hint: "Widen the datacenter's next-id range, or name a VMID yourself with --vmid",
+    hint: "Widen the datacenter's next-id range, or choose a VMID with --vmid",
   },
 
-  // Locks: of the configuration, of its file, of the cluster.
+  // Locks on a guest, on its config file, or on the cluster file system.
   {
     pattern: /\b(?<holder>VM|CT) is locked \((?<lock>[^)]+)\)/,
     kind: 'locked',
     reason: 'guest-locked',
     hint: ({holder, lock}) =>
-      `A ${lock} is under way, or was cut off. See what runs: homelab proxmox task list; what a lock that was left behind means and how it goes away: homelab proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock NAME`,
+      `A ${lock} operation is running or was interrupted. To list tasks: homelab proxmox task list; to remove a stale lock: homelab proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock NAME`,
   },
   {
     pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock|got lock timeout/,
@@ -137,13 +137,13 @@ const RULES: readonly Rule[] = [
       /hostname lookup '(?<node>[^']+)' failed|no such cluster node '(?<node2>[^']+)'|unknown node '(?<node3>[^']+)'/,
     kind: 'not-found',
     reason: 'node-unknown',
-    hint: 'See which nodes there are: homelab proxmox node list',
+    hint: 'To list the nodes: homelab proxmox node list',
   },
   {
     pattern: /no such task/,
     kind: 'not-found',
     reason: 'task-unknown',
-    hint: 'See which tasks there are: homelab proxmox task list',
+    hint: 'To list the tasks: homelab proxmox task list',
   },
 
   // Actions that the current state does not allow.
@@ -168,14 +168,14 @@ const RULES: readonly Rule[] = [
     pattern: /can't (?:start|convert|take) a .*template/,
     kind: 'conflict',
     reason: 'is-template',
-    hint: 'A template does not run. Create a guest from it: homelab proxmox vm create NAME TEMPLATE',
+    hint: 'A template cannot be started. Create a guest from it: homelab proxmox vm create NAME TEMPLATE',
   },
-  // The guest agent: three ways to be missing, and its own errors.
+  // The guest agent is unavailable, or reports an error of its own.
   {
     pattern: /No QEMU guest agent configured/,
     kind: 'conflict',
     reason: 'agent-not-configured',
-    hint: 'Switch the agent on in the options of the VM (agent=1), install qemu-guest-agent in it, and stop and start it',
+    hint: 'Enable the agent in the VM options (agent=1), install qemu-guest-agent in the guest, then stop and start the VM',
   },
   {
     pattern: /QEMU guest agent is not running/,
@@ -187,26 +187,26 @@ const RULES: readonly Rule[] = [
     pattern: /qga command '(?<command>[\w-]+)' failed - got timeout/,
     kind: 'conflict',
     reason: 'agent-fell-silent',
-    hint: 'The agent took the request and did not answer in time. See whether it still answers: homelab proxmox vm agent ping',
+    hint: 'The guest agent accepted the request but timed out. To check the agent: homelab proxmox vm agent ping',
   },
   {
     pattern: /for data too large/,
     kind: 'not-supported',
     reason: 'request-too-large',
-    hint: 'This server takes requests of 64 KiB only; those of Proxmox VE 8.4 and later take eight times as much. Send less at once, or copy it over SSH',
+    hint: 'This server limits requests to 64 KiB (512 KiB since Proxmox VE 8.4). Send less data, or copy it over SSH',
   },
   {
     pattern: /agent is in frozen state/,
     kind: 'conflict',
     reason: 'agent-frozen',
-    hint: 'The file systems of the VM are frozen, and its agent does nothing else. Thaw them: homelab proxmox vm agent fsfreeze thaw',
+    hint: 'The file systems of the VM are frozen, so its agent rejects other commands. Thaw them: homelab proxmox vm agent fsfreeze thaw',
   },
   {
     pattern: /[Cc]ommand (?<command>guest-[\w-]+) has (?:been disabled|not been found)/,
     kind: 'not-supported',
     reason: 'agent-command-disabled',
     hint: ({command}) =>
-      `The agent in the VM does not offer ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it`,
+      `The agent in the VM does not support ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it`,
   },
   {
     pattern: /Failed to execute child process .*\(No such file or directory\)/,
@@ -230,13 +230,13 @@ const RULES: readonly Rule[] = [
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\): Permission denied/,
     kind: 'permission',
     reason: 'file-not-permitted',
-    hint: 'The agent may not open this file; a security policy such as SELinux may keep it from it',
+    hint: 'The guest agent is not allowed to open this file. A security policy such as SELinux may be blocking it',
   },
   {
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\)/,
     kind: 'conflict',
     reason: 'file-not-opened',
-    hint: 'The agent can only open files; give the whole path, from the root',
+    hint: 'The guest agent can only open files. Use the absolute path of a file',
   },
   {
     pattern: /PID (?<pid>\d+) does not exist/,
@@ -248,13 +248,13 @@ const RULES: readonly Rule[] = [
     pattern: /(?:quit|powerdown|shutdown)\S{0,20} failed - got timeout$/,
     kind: 'task-failed',
     reason: 'guest-too-slow',
-    hint: 'The guest did not react in time. Give it longer with --grace, or add --force to stop it hard then',
+    hint: 'The guest did not shut down in time. Allow more time with --grace, or add --force to stop it after the timeout',
   },
   {
     pattern: /got timeout$/,
     kind: 'task-failed',
     reason: 'node-too-slow',
-    hint: 'The node gave up waiting for something: a busy disk, a storage, or QEMU. See what keeps it busy, and try again',
+    hint: 'The node timed out waiting for a disk, a storage or QEMU. Check the load on the node, then try again',
   },
 
   {
@@ -269,7 +269,7 @@ const RULES: readonly Rule[] = [
     pattern: /is still in use by linked clone/,
     kind: 'conflict',
     reason: 'linked-clones-exist',
-    hint: 'Linked clones live on its disks. Delete them first, or give them disks of their own by moving those',
+    hint: 'Linked clones depend on the disks of this template. Delete the clones first, or move their disks to make them independent',
   },
   {
     pattern: /used in HA resources and purge parameter not set/,
@@ -294,7 +294,7 @@ const RULES: readonly Rule[] = [
     pattern: /can't clone to non-shared storage '(?<storage>[^']+)'/,
     kind: 'refused',
     reason: 'local-storage',
-    hint: 'To clone to another node, name a storage that both nodes share',
+    hint: 'To clone to another node, choose a storage that both nodes share',
   },
   {
     pattern: /storage '(?<storage>[^']+)' is not available on node '(?<node>[^']+)'/,
@@ -314,7 +314,7 @@ const RULES: readonly Rule[] = [
       /storage '(?<storage>[^']+)' does not support|can't use storage '(?<storage2>[^']+)' for|content type needs to be/,
     kind: 'refused',
     reason: 'storage-content',
-    hint: 'The storage is not set up for this kind of content. Name another one, or allow the content on it',
+    hint: 'The storage does not allow this content type. Choose another storage, or enable the content type on this one',
   },
   {
     pattern: /No space left on device|not enough (?:free )?space|out of (?:data )?space|insufficient (?:free )?space/i,
@@ -326,19 +326,19 @@ const RULES: readonly Rule[] = [
     pattern: /Linked clone feature is not supported/,
     kind: 'not-supported',
     reason: 'no-linked-clones',
-    hint: 'This storage has no linked clones. Make a full one: leave out --linked',
+    hint: 'This storage does not support linked clones. Omit --linked to make a full clone',
   },
   {
     pattern: /snapshot feature is not available|missing replicate feature/,
     kind: 'not-supported',
     reason: 'storage-feature',
-    hint: 'The storage of one of its disks cannot do this',
+    hint: 'A disk of the guest is on a storage that does not support this feature',
   },
   {
     pattern: /not most recent snapshot/,
     kind: 'refused',
     reason: 'newer-snapshots',
-    hint: 'This storage goes back to the newest snapshot only. Delete the newer ones first',
+    hint: 'This storage can only roll back to the newest snapshot. Delete the newer snapshots first',
   },
 
   {
@@ -346,7 +346,7 @@ const RULES: readonly Rule[] = [
       /storage '(?<storage>[^']+)' is not online|unable to activate storage '(?<storage2>[^']+)'|could not activate storage '(?<storage3>[^']+)': (?!storage ')/,
     kind: 'refused',
     reason: 'storage-not-online',
-    hint: 'The node does not reach the storage: see whether its server is up and the path is mounted there',
+    hint: 'The node cannot reach the storage. Check that the storage server is up and the path is mounted',
   },
   {
     pattern: /volume '(?<volume>[^']+)' does not exist/,
@@ -358,7 +358,7 @@ const RULES: readonly Rule[] = [
     pattern: /checksum mismatch: got '/,
     kind: 'task-failed',
     reason: 'checksum-mismatch',
-    hint: 'What arrived is not what was announced: the file was damaged on the way, or the checksum is that of another one. Nothing was kept; try again',
+    hint: 'The file was damaged in transit, or the checksum belongs to another file. Nothing was stored. Check the checksum and try again',
   },
 
   // Migrations. The reason is only in the task log; the exit status is always "migration aborted".
@@ -372,7 +372,7 @@ const RULES: readonly Rule[] = [
     pattern: /local cdrom image/,
     kind: 'refused',
     reason: 'local-cdrom',
-    hint: 'An ISO image of this node is in its drive: eject it first',
+    hint: 'The VM has a local ISO image in its CD-ROM drive: eject it first',
   },
   {
     pattern: /can't migrate VM which uses local devices(?:: (?<devices>.+))?/,
@@ -384,19 +384,19 @@ const RULES: readonly Rule[] = [
     pattern: /cannot migrate local bind mount point '(?<mount>[^']+)'/,
     kind: 'refused',
     reason: 'bind-mount',
-    hint: 'A folder of this node is mounted in it: take the mount point out, or mark it as shared when the other node has the same one',
+    hint: 'The container mounts a directory of this node. Remove the mount point, or mark it as shared if the other node has the same directory',
   },
   {
     pattern: /lxc live migration is currently not implemented/,
     kind: 'not-supported',
     reason: 'no-live-migration',
-    hint: 'Containers move while they are stopped: migrate it with a restart',
+    hint: 'Containers cannot migrate while they run: use a restart migration',
   },
   {
     pattern: /Can't connect to destination address/,
     kind: 'task-failed',
     reason: 'target-unreachable',
-    hint: 'The nodes do not reach each other by SSH. See who is online: homelab proxmox node list',
+    hint: 'The nodes cannot reach each other over SSH. To see which nodes are online: homelab proxmox node list',
   },
 
   // Start, backup and restore.
@@ -404,13 +404,13 @@ const RULES: readonly Rule[] = [
     pattern: /network script \S+ failed|bridge '(?<bridge>[^']+)' does not exist/,
     kind: 'not-found',
     reason: 'bridge-missing',
-    hint: 'The bridge of one of its NICs is not there, or not up, on this node',
+    hint: 'A NIC of the guest uses a bridge that is missing or down on this node',
   },
   {
     pattern: /start failed: QEMU exited with code/,
     kind: 'task-failed',
     reason: 'qemu-start-failed',
-    hint: 'QEMU did not start. Its own words stand in the log, before the last line',
+    hint: 'QEMU did not start. Its error message is in the task log, above the last line',
   },
   {
     pattern: /unable to find VM '(?<vmid>\d+)'/,
@@ -428,13 +428,13 @@ const RULES: readonly Rule[] = [
     pattern: /error before or during data restore/,
     kind: 'task-failed',
     reason: 'restore-incomplete',
-    hint: 'The guest is half restored and stays so: delete it, and restore again',
+    hint: 'The guest is only partly restored. Delete it and restore again',
   },
   {
     pattern: /lxc-usernsexec .{0,200} tar xpf /,
     kind: 'task-failed',
     reason: 'archive-unreadable',
-    hint: 'The archive cannot be unpacked: it is damaged, or not what its name says. Download it again',
+    hint: 'The archive cannot be unpacked: it is damaged, or its format does not match its name. Download it again',
   },
   {
     pattern: /no efidisk configured/,
@@ -448,13 +448,13 @@ const RULES: readonly Rule[] = [
     pattern: /^value '[^']+![^']+' does not look like a valid user name/,
     kind: 'permission',
     reason: 'ticket-needed',
-    hint: 'An API token may not do this; log in with user and password: homelab auth login URL --user NAME@REALM',
+    hint: 'API tokens cannot do this. Log in with a user name and password: homelab auth login URL --user NAME@REALM',
   },
   {
     pattern: /[Oo]nly root (?:can|may)\b/,
     kind: 'permission',
     reason: 'root-only',
-    hint: 'Only root@pam may do this, logged in with the password. An API token never is root@pam, not even one of root@pam',
+    hint: 'Log in as root@pam with a password. API tokens cannot do this, even if they belong to root@pam',
   },
 
   // Invalid values.
@@ -462,7 +462,7 @@ const RULES: readonly Rule[] = [
     pattern: /parameter '(?<parameter>[^']+)' not allowed for linked clones/,
     kind: 'invalid-parameter',
     reason: 'not-for-linked-clones',
-    hint: 'A linked clone stays on the storage of its template. Leave the option out, or make a full clone',
+    hint: 'A linked clone stays on the storage of its template. Omit the option, or make a full clone',
   },
   {
     pattern: /shrinking disks is not supported|unable to shrink disk size/,
@@ -482,7 +482,7 @@ const RULES: readonly Rule[] = [
     pattern: /ha groups have not been migrated yet/,
     kind: 'not-supported',
     reason: 'ha-groups-in-force',
-    hint: 'Proxmox VE makes rules of the HA groups once every node runs 9.0 or later. See the versions: homelab proxmox cluster status',
+    hint: 'Proxmox VE converts HA groups to rules once every node runs 9.0 or later. See the versions: homelab proxmox cluster status',
   },
 
   // Waking nodes over the network.
@@ -497,7 +497,7 @@ const RULES: readonly Rule[] = [
     pattern: /'(?<node>[^']+)' is local node, cannot wake my self!/,
     kind: 'refused',
     reason: 'wakes-itself',
-    hint: 'The node that was asked is the one to wake: it is on',
+    hint: 'The node is already on: it answered this request itself',
   },
 
   {
@@ -512,13 +512,13 @@ const RULES: readonly Rule[] = [
     pattern: /command '.*' failed: (?:exit code (?<code>\d+)|got signal (?<signal>\d+))/,
     kind: 'task-failed',
     reason: 'program-failed',
-    hint: 'A program on the node failed. See the lines before that in the log',
+    hint: 'A program on the node failed. The preceding lines of the task log show why',
   },
   {
     pattern: /already (?:exists|defined|used)/,
     kind: 'already-exists',
     reason: 'already-exists',
-    hint: 'Choose another name, or use what is there',
+    hint: 'Choose another name, or use the existing one',
   },
   {
     pattern: /does not exist|^[Nn]o such |: no such |not found$|no rule at position|is not HA managed|not HA managed!/,
@@ -527,7 +527,10 @@ const RULES: readonly Rule[] = [
   },
 ]
 
-/** Messages about invalid values, mostly by their first words. All other messages are about the current state. */
+/**
+ * Matches errors about invalid values, mostly by their first words. Any other parameter error is about the current
+ * state.
+ */
 const BAD_VALUE =
   /^(?:invalid|value |type check|property |missing |option (?:conflicts|is only)|duplicate parameter|unable to parse|not a valid|unknown |wrong |either |neither |you can't use|cannot use|password is required|must be )|(?:is|are) not (?:allowed|in subnet)|conflicts with| is required for /
 
@@ -537,8 +540,8 @@ export function isAboutState(text: string): boolean {
 }
 
 /**
- * Maximum length of a message, in characters. Proxmox VE's are shorter, and some patterns take quadratic time on texts that
- * repeat their beginning.
+ * Messages are truncated to this many characters, because some patterns take quadratic time on repetitive text. Real
+ * Proxmox VE messages are shorter.
  */
 const MAX_TEXT = 10_000
 
@@ -566,7 +569,7 @@ export function meaningOf(whole: string): Meaning | undefined {
 }
 
 function takenHint({vmid}: Readonly<Record<string, string>>): string {
-  return `Leave out --vmid to get a free one, or see who has ${vmid}: homelab proxmox vm list`
+  return `Omit --vmid to get a free VMID, or see which guest uses ${vmid}: homelab proxmox vm list`
 }
 
 function goneHint({vmid}: Readonly<Record<string, string>>): string {
@@ -574,5 +577,5 @@ function goneHint({vmid}: Readonly<Record<string, string>>): string {
 }
 
 function storageHint(): string {
-  return 'See which storages a node has: homelab proxmox storage list --by-node'
+  return 'To list the storages of each node: homelab proxmox storage list --by-node'
 }

@@ -5,7 +5,7 @@ export function isVmidTaken(failed: Failure): boolean {
   return failed.kind === 'vmid-conflict'
 }
 
-/** A clone to another node was refused, because the disks are on storage of this one. */
+/** True if a clone to another node was refused because the source has disks on local storage. */
 export function usesLocalStorage(failed: Failure): boolean {
   return failed.details?.reason === 'local-storage'
 }
@@ -25,12 +25,12 @@ export function isGuestNotThere(failed: Failure): boolean {
   return failed.details?.reason === 'guest-not-there'
 }
 
-/** Starting was refused because it runs already. */
+/** True if a start was refused because the guest is already running. */
 export function isAlreadyRunning(failed: Failure): boolean {
   return failed.details?.reason === 'already-running'
 }
 
-/** Stopping was refused because it doesn't run. */
+/** True if an action was refused because the guest is not running. */
 export function isNotRunning(failed: Failure): boolean {
   return failed.details?.reason === 'not-running'
 }
@@ -40,7 +40,7 @@ export function hasHaGroups(failed: Failure): boolean {
   return failed.details?.reason === 'ha-groups-in-force'
 }
 
-/** A short lock, not one in the guest's configuration. */
+/** True if a request timed out waiting for a short-lived lock, as opposed to a `lock` in the guest's configuration. */
 export function isLockTimeout(failed: Failure): boolean {
   return failed.details?.reason === 'lock-timeout'
 }
@@ -50,7 +50,7 @@ export function isDiskLock(failed: Failure): boolean {
   return failed.details?.reason === 'guest-locked' && failed.details.lock === 'disk'
 }
 
-/** Only root@pam with a password may do this, not its tokens. */
+/** True if the action requires root@pam with a password; its API tokens are not enough. */
 export function isRootOnly(failed: Failure): boolean {
   return failed.details?.reason === 'root-only' || failed.details?.reason === 'ticket-needed'
 }

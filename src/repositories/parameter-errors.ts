@@ -16,8 +16,8 @@ export interface ApiMethod {
 }
 
 /**
- * The errors by parameter that the server would return with "Parameter verification failed", found with the API description of
- * its release. There are none for releases newer than all descriptions.
+ * Predicts the server's "Parameter verification failed" errors, by parameter, from the API schema of its release.
+ * Returns none if the release is newer than every bundled schema.
  */
 export async function parameterErrors(
   method: ApiMethod,
@@ -39,7 +39,7 @@ export async function parameterType(method: ApiMethod, name: string): Promise<st
 }
 
 async function describedMethod({method, path, release}: ApiMethod) {
-  // Loaded late, because the descriptions are megabytes and only needed for changes.
+  // Load the API schemas lazily, because they are several megabytes and only needed for changes.
   const {loadSchema, PVE_VERSIONS} = await import('../schema/schema.js')
   const version = describing(release, PVE_VERSIONS)
   return version === undefined
@@ -47,7 +47,9 @@ async function describedMethod({method, path, release}: ApiMethod) {
     : loadSchema(version).match(method.toUpperCase(), path.replaceAll('%2F', '/'))
 }
 
-/** The description of a release, or that of the next one in the same series, which includes everything of the older one. */
+/**
+ * Picks the API schema for a release: its own, or the next newer one of the same major version, which is a superset.
+ */
 export function describing(release: string, versions: readonly PveVersion[]): PveVersion | undefined {
   const [major, minor = 0] = release.split('.').map(Number)
   return versions.find((version) => {
@@ -56,7 +58,7 @@ export function describing(release: string, versions: readonly PveVersion[]): Pv
   })
 }
 
-/** Longer messages are cut: they would take long to read for the expressions below. */
+/** Messages are truncated to this many characters, to keep the regular expressions in `reasonOf` fast. */
 const MAX_TEXT = 10_000
 
 /** Simplifies an error message of Proxmox VE to one line. */

@@ -12,7 +12,7 @@ export interface Timing extends Clock {
 
 /** Access to networks outside the cluster. Passed in, because services do no I/O themselves. */
 export interface Outside {
-  /** Only for `ProbeService`, which keeps the guests of a simulator off the network. */
+  /** Use only through `ProbeService`, which keeps probes of simulated guests off the real network. */
   readonly probe: NetworkProbe
   /** True if SSH and probes are real even for a simulator. */
   readonly allowsRealHosts?: boolean
@@ -32,12 +32,14 @@ export class Pve {
     readonly outside: Outside,
   ) {}
 
-  /** True if the simulator has to answer for nodes and guests: no ssh may be started, and none of their addresses be contacted. */
+  /**
+   * True if the simulator stands in for nodes and guests. Callers must then not start ssh or contact their addresses.
+   */
   get simulatesHosts(): boolean {
     return this.outside.allowsRealHosts !== true && this.connection.isSimulator()
   }
 
-  /** The same cluster and login with new services, which remember nothing of earlier requests. */
+  /** Returns a `Pve` for the same cluster and login, with new services and therefore empty caches. */
   fresh(): Pve {
     return new Pve(this.connection, this.clock, this.outside)
   }

@@ -24,7 +24,7 @@ export function asGuestType(value: unknown): GuestType | undefined {
   return value === 'qemu' || value === 'lxc' ? value : value === 'openvz' ? 'lxc' : undefined
 }
 
-/** Fields are checked when they are read. */
+/** Accepts any object. Its fields are validated when they are read. */
 export const record = z.custom<Record<string, unknown>>(
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
   'expected an object',
@@ -53,7 +53,7 @@ export function ask<S extends z.ZodMiniType>(
   )
 }
 
-/** Loads the error handling late, because most commands never need it. */
+/** Converts a request error to a failure. The error rules are loaded lazily, because most commands never need them. */
 export async function requestFailure(error: unknown, what: string): Promise<Failure> {
   const {failureFromRequest} = await import('./failure-from-request.js')
   return failureFromRequest(error, {what})
@@ -62,7 +62,7 @@ export async function requestFailure(error: unknown, what: string): Promise<Fail
 function unreadable(what: string, error: z.core.$ZodError): Failure {
   const first = error.issues[0]
   const where = first === undefined ? '' : ` at ${['data', ...first.path].join('.')}: ${first.message}`
-  return failure('protocol-error', `${what}: the server's answer is not what Proxmox VE sends${where}`, {
+  return failure('protocol-error', `${what}: the server's response has an unexpected format${where}`, {
     hint: 'Is this the address of a Proxmox VE server? Add --debug to see the requests',
   })
 }

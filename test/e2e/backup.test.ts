@@ -326,7 +326,7 @@ for (const pveVersion of RELEASES) {
       await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', text: 'no luck'})
       const {exitCode, result} = await backup('restore', volume, '--in-place', '--stop', '--yes')
       expect(exitCode).to.equal(7)
-      expect(result.error.message).to.contain('nothing was restored').and.to.contain('runs again')
+      expect(result.error.message).to.contain('nothing was restored').and.to.contain('is running again')
       expect(stores().of('guests').get(101)?.run).not.to.equal(undefined)
       expect(config(101)).to.include({memory: '512'})
     })

@@ -53,7 +53,7 @@ describe('Ctrl-C while a running VM is overwritten', () => {
       const {error, exitCode} = await interrupted(at)
       expect([exitCode, error.message]).to.deep.equal([
         130,
-        'interrupted; nothing was restored; db (VM 100) runs again',
+        'interrupted; nothing was restored; db (VM 100) is running again',
       ])
       expect(error).not.to.have.property('upid')
       expect([db().run === undefined, db().config['lock']]).to.deep.equal([false, undefined])

@@ -60,7 +60,7 @@ for (const pveVersion of NEWEST) {
     it('makes none of several where one finds no room, no name or no VMID', async () => {
       const room = await create('work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '9')
       expect(room.exitCode).to.equal(8)
-      expect(room.result.error.message).to.match(/^there is only room for \d of 9: /)
+      expect(room.result.error.message).to.match(/^only \d of 9 guests can be placed: /)
       expect((await create('dns', 'debian-12', ...ON_LVM, '--count', '2')).exitCode).to.equal(0)
       cluster.requests.length = 0
       const name = await create('dns', 'debian-12', ...ON_LVM, '--count', '3')
@@ -165,7 +165,7 @@ for (const pveVersion of NEWEST) {
       expect(template.exitCode).to.equal(5)
       expect(template.result.error.message)
         .to.contain('the machine class "vms" names')
-        .and.to.contain('template of VMs')
+        .and.to.contain('is a VM template')
       expect(writes()).to.deep.equal([])
       // Its other values are good for anything.
       expect((await create('sql', 'debian-12', '--class', 'vms', '--dry-run')).exitCode).to.equal(0)

@@ -123,7 +123,7 @@ for (const pveVersion of NEWEST) {
       expect(result.node).not.to.equal('pve2')
       expect(result.placement.rejected).to.deep.include({
         node: 'pve2',
-        reason: 'the container template is not on a storage there',
+        reason: 'the container template is not on a storage of this node',
       })
       const named = await create('web2', 'debian-12', ...ON_LVM, '--node', 'pve2')
       expect(named.exitCode).to.equal(5)
@@ -152,7 +152,7 @@ for (const pveVersion of NEWEST) {
       ['a taken VMID', 6, 'VMID 100 is taken', ['web', 'debian-12', ...ON_LVM, '--vmid', '100']],
       ['a bad name', 2, 'web_1', ['web_1', 'debian-12', ...ON_LVM]],
       ['a VM template', 5, 'container template "ubuntu-22.04-x" not found', ['web', 'ubuntu-22.04-x', ...ON_LVM]],
-      ['a container as source', 5, 'is a container, not a file', ['web', 'dns', ...ON_LVM]],
+      ['a container as source', 5, 'is a container, not a container template file', ['web', 'dns', ...ON_LVM]],
       ['a mount without a path', 2, 'has no mount path', ['web', 'debian-12', ...ON_LVM, '--mount', 'nas:8']],
       ['what only root may', 4, 'only root@pam', ['web', 'debian-12', ...ON_LVM, '--mount', '/srv,mp=/srv']],
       ['a root feature', 4, 'the feature keyctl', ['web', 'debian-12', ...ON_LVM, '--feature', 'keyctl']],

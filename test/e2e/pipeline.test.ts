@@ -146,7 +146,7 @@ describe('a pipeline', () => {
         return true
       })
       const {stderr} = await running
-      expect(stderr).to.match(/web \(VM \d+\) is left on pve\d. To remove it: homelab proxmox vm delete \d+ --yes/)
+      expect(stderr).to.match(/web \(VM \d+\) remains on pve\d. To remove it: homelab proxmox vm delete \d+ --yes/)
     })
 
     it('stops a clone that is interrupted', async () => {

@@ -127,7 +127,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       const many = await create('--count', '4')
       expect(many.exitCode).to.equal(8)
       expect(many.result.error.message).to.match(
-        /^there is only room for 3 of 4: .*is already there|they are spread over nodes/,
+        /^only 3 of 4 guests can be placed: .*is already there|they are spread over nodes/,
       )
       withClass('node: pve3')
       expect((await create()).result).to.include({node: 'pve3'})
@@ -145,7 +145,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(result.results.map(({vmid}: {vmid: number}) => vmid)).to.deep.equal([8000, 8001])
       const many = await create('cp', '--count', '3')
       expect(many.exitCode).to.equal(8)
-      expect(many.result.error.message).to.match(/^there is only room for 2 of 3: .*no free VMID from 8000 to 8001/)
+      expect(many.result.error.message).to.match(/^only 2 of 3 guests can be placed: .*no free VMID from 8000 to 8001/)
       expect((await create('one')).result).to.include({vmid: 8000})
       expect((await create('two')).result).to.include({vmid: 8001})
       const full = await create('three')

@@ -377,7 +377,9 @@ describe('snapshots', () => {
     const rollback = await run('rollback', 'db', 'before', '--yes')
     expect(rollback.exitCode).to.equal(7)
     expect(rollback.result.error.details.status).to.equal('stopped')
-    expect(rollback.result.error.hint).to.contain('It was stopped for this: homelab proxmox vm start 101')
+    expect(rollback.result.error.hint).to.contain(
+      'The guest was stopped for the rollback. To start it: homelab proxmox vm start 101',
+    )
     await fail('qmsnapshot')
     expect((await run('create', 'web', 'later')).exitCode).to.equal(7)
     expect(names(100)).to.deep.equal([])

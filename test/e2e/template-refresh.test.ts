@@ -120,7 +120,7 @@ describe('template refresh', () => {
     expect(next.json().results.map(({target}: {target: string}) => target)).to.deep.equal(['lab-1 on pve3'])
     const replaced = await later(62, name)
     expect(replaced.exitCode).to.equal(8)
-    expect(replaced.json().results[0].error.message).to.contain('a newer one has replaced it')
+    expect(replaced.json().results[0].error.message).to.contain('a newer template has replaced it')
   })
 
   it('keeps the old one where linked clones need it, and says so', async () => {

@@ -21,12 +21,12 @@ describe('unlocking a guest', () => {
     expect((await refused(3, 'lxc', 'unlock', 'proxy', '--yes')).message).to.contain('tasks')
   })
 
-  it('never says that no task runs when those of others are not visible', async () => {
-    expect((await refused(8, 'lxc', 'unlock', 'proxy', '--yes')).message).to.contain('No task runs')
+  it('never says that no task runs when other tasks are not visible', async () => {
+    expect((await refused(8, 'lxc', 'unlock', 'proxy', '--yes')).message).to.contain('No task is running')
     const acl = cluster.simulator.world.store.of('acl')
     const [key, entry] = [...acl.entries()][0]!
     acl.put(key, {...entry, roleid: 'PVEVMAdmin'})
     const error = await refused(8, 'lxc', 'unlock', 'proxy', '--yes')
-    expect(error.message).to.contain('those of others are not visible')
+    expect(error.message).to.contain('other tasks are not visible')
   })
 })

@@ -89,7 +89,7 @@ describe('a connection that breaks during an upload', () => {
       const failed = sent._unsafeUnwrapErr()
       expect(proxy.passed, 'bytes passed on').to.equal(bytes)
       expect(failed.kind, `cut after ${bytes}: ${failed.message}`).to.be.oneOf(['unreachable', 'outcome-unknown'])
-      expect(failed.message).to.match(/nothing( of it)? was stored|closed the connection|reset the connection/)
+      expect(failed.message).to.match(/nothing was stored|closed the connection|reset the connection/)
       expect(failed.hint).not.to.equal(undefined)
       expect(stored('cut.iso'), `cut after ${bytes}`).to.equal(undefined)
       kinds.add(failed.kind)

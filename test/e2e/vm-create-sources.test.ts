@@ -267,7 +267,7 @@ for (const pveVersion of NEWEST) {
     it('makes none where there is no room for all, or a name or VMID is taken', async () => {
       const room = await create('work', '--empty', '--storage', 'local-lvm', '--memory', '20GiB', '--count', '9')
       expect(room.exitCode).to.equal(8)
-      expect(room.json().error.message).to.match(/^there is only room for \d of 9: /)
+      expect(room.json().error.message).to.match(/^only \d of 9 guests can be placed: /)
       await create('work-2', '--empty', '--node', 'pve3')
       cluster.requests.length = 0
       const name = await create('work', '--empty', '--node', 'pve3', '--count', '3')

@@ -159,6 +159,6 @@ async function* asBytes(stream: AsyncIterable<Uint8Array | string>): AsyncGenera
 function cannotRead(what: string, error: unknown): Failure {
   const {code, message} = error as NodeJS.ErrnoException
   return failure(code === 'ENOENT' ? 'not-found' : 'usage', `cannot read ${what}: ${code ?? message}`, {
-    hint: 'Check the path and its permissions; use - for stdin',
+    hint: 'Check the path and its permissions',
   })
 }

@@ -27,7 +27,10 @@ export class AccessRepository {
     return ask('read your permissions', () => this.connection.api.access.permissions.$get(query), record)
   }
 
-  /** The secret is returned only here; `POST /access/users/{userid}/token/{tokenid}`. */
+  /**
+   * Creates an API token and returns its secret, which cannot be read later; `POST
+   * /access/users/{userid}/token/{tokenid}`.
+   */
   createToken(
     userid: string,
     name: string,

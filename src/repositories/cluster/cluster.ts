@@ -186,7 +186,7 @@ export class ClusterInfoRepository {
   }
 
   /**
-   * True if Ceph is copying data, so that some of it could become unavailable without another node. False without Ceph. `GET
+   * True if Ceph is recovering, so that taking another node down could make data unavailable. False without Ceph. `GET
    * /cluster/ceph/status`
    */
   cephRecovers(): ResultAsync<boolean, Failure> {
@@ -201,7 +201,7 @@ export class ClusterInfoRepository {
 
 const fieldsIn = (value: unknown): Fields => record.safeParse(value).data ?? {}
 
-/** Returns a value instead of the failure of a cluster that has no Ceph. */
+/** Returns `value` if the failure only means that Ceph is not installed. */
 function withoutCeph<T>(failed: Failure, value: T): Result<T, Failure> {
   return /not (?:installed|initialized)/.test(failed.message) ? ok(value) : err(failed)
 }

@@ -24,7 +24,7 @@ export interface HaMember {
   readonly failback: boolean
 }
 
-/** An HA group, which releases before 9.0 have instead of rules. */
+/** An HA group. Proxmox VE 9.0 replaced groups with rules. */
 export interface HaGroup {
   readonly name: string
   readonly nodes: ReadonlyMap<string, number>
@@ -37,7 +37,7 @@ export interface HaSettings {
   readonly state?: string
   /** How often HA restarts the guest on the same node. */
   readonly maxRestart?: number
-  /** How often HA then tries other nodes. */
+  /** How many times HA then tries to start the guest on another node. */
   readonly maxRelocate?: number
   readonly comment?: string
 }
@@ -100,7 +100,7 @@ export class HaRepository {
     ).map(() => undefined)
   }
 
-  /** HA groups exist before 9.0, and until all nodes run it; `GET /cluster/ha/groups`. */
+  /** Lists the HA groups, which exist until all nodes run 9.0 or later; `GET /cluster/ha/groups`. */
   groups(): ResultAsync<HaGroup[], Failure> {
     return ask('list the HA groups', () => this.connection.api.cluster.ha.groups.$get(), records).map((rows) =>
       (rows as Fields[]).map((row) => ({
@@ -112,7 +112,10 @@ export class HaRepository {
     )
   }
 
-  /** The enabled rules, since 9.0; `GET /cluster/ha/rules`. Fails with `hasHaGroups` if the cluster still uses groups. */
+  /**
+   * The enabled rules, since 9.0; `GET /cluster/ha/rules`. If the cluster still uses groups, `hasHaGroups` is true for
+   * the failure.
+   */
   rules(): ResultAsync<HaRules, Failure> {
     return ask('list the HA rules', () => this.rulesPath().$get(), records).map((rows) => {
       const inForce = rows.filter((row) => !asFlag(row['disable']))

@@ -81,7 +81,9 @@ export class JobRepository {
     ).map(({children}) => children.map((row) => includedFrom(row)))
   }
 
-  /** VMIDs of guests that are in no backup job, not even in a disabled one; `GET /cluster/backup-info/not-backed-up`. */
+  /**
+   * VMIDs of guests that no backup job includes; a disabled job counts too. `GET /cluster/backup-info/not-backed-up`
+   */
   notBackedUp(): ResultAsync<number[], Failure> {
     return ask(
       'list the guests without a backup job',
@@ -128,7 +130,7 @@ export class JobRepository {
     )
   }
 
-  /** How the last run of the replication jobs of a node's guests ended; `GET /nodes/{node}/replication`. */
+  /** The result of the last run of each replication job on a node; `GET /nodes/{node}/replication`. */
   replicationRuns(node: string): ResultAsync<ReplicationRun[], Failure> {
     return ask(
       `list the replications of node ${node}`,

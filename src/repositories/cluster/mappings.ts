@@ -8,7 +8,7 @@ import {ask, asFlag, asText, records} from '../reply.js'
 export interface ResourceMapping {
   readonly id: string
   readonly nodes: readonly string[]
-  /** Where it is on each of them: ids of PCI devices, or folders. */
+  /** The PCI device IDs or directories that the mapping points to on those nodes. */
   readonly paths: readonly string[]
   /** True if a running guest can be migrated with the device. */
   readonly live: boolean

@@ -42,7 +42,10 @@ export class PoolRepository {
     return answer.map(({members}) => membersFrom(members))
   }
 
-  /** Adds guests and storages, or removes them. A guest of another pool is moved. `PUT /pools/{poolid}`, for a nested pool `PUT /pools` */
+  /**
+   * Adds or removes guests and storages. A guest that is in another pool is moved.
+   * `PUT /pools/{poolid}`, or `PUT /pools` for a nested pool
+   */
   changeMembers(pool: string, {storages, vmids}: PoolMembers, remove: boolean): ResultAsync<void, Failure> {
     const members = {
       ...(vmids.length > 0 && {vms: vmids.join(',')}),

@@ -65,7 +65,7 @@ export class AgentRepository extends GuestApi {
    * @returns the agent's reply: nothing, or after a freeze or thaw the number of file systems
    */
   order(vm: GuestRef, order: AgentCommand): ResultAsync<unknown, Failure> {
-    return resultOf(`have the agent of ${guestLabel(vm)} do ${order}`, () => this.agent(vm)[order].$post())
+    return resultOf(`send ${order} to the agent of ${guestLabel(vm)}`, () => this.agent(vm)[order].$post())
   }
 
   /**
@@ -84,7 +84,7 @@ export class AgentRepository extends GuestApi {
   /** `GET …/exec-status`. The agent reports the end of a command only once. */
   state(vm: GuestRef, pid: number): ResultAsync<CommandState, Failure> {
     return ask(
-      `see how process ${pid} in ${guestLabel(vm)} is doing`,
+      `read the status of process ${pid} in ${guestLabel(vm)}`,
       () => this.agent(vm)['exec-status'].$get({pid}),
       record,
     ).map((row) => stateFrom(row))
@@ -129,7 +129,7 @@ function stateFrom(row: Fields): CommandState {
   })
 }
 
-/** Output that looks like a number can be returned as a number. */
+/** Converts command output to a string. The API can return numeric output as a number. */
 function textOf(value: unknown): string {
   return asText(value) ?? ''
 }

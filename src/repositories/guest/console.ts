@@ -69,7 +69,7 @@ export class ConsoleRepository {
   private open(what: string, path: string, send: () => Promise<unknown>): ResultAsync<WaitingConsole, Failure> {
     return ask(`open ${what}`, send, record).andThen((row) => {
       const [port, ticket, upid, user] = [asNumber(row.port), asText(row.ticket), asText(row.upid), asText(row.user)]
-      // No other request was sent since, so this is the endpoint that has just answered.
+      // No other request was sent in between, so the current endpoint is the one that started the terminal.
       const endpoint = this.connection.endpoints.current?.url
       if (
         port === undefined ||

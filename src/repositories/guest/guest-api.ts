@@ -8,7 +8,7 @@ export type GuestRef = Pick<Guest, 'name' | 'node' | 'type' | 'vmid'>
 export abstract class GuestApi {
   constructor(protected readonly connection: Pick<Connection, 'api'>) {}
 
-  /** The path of a guest, with the types of a VM. If containers have other parameters, the caller must take care of that. */
+  /** The API path of a guest, typed as that of a VM. The caller must handle parameters that differ for containers. */
   protected at({node, type, vmid}: GuestRef) {
     const {lxc, qemu} = this.connection.api.nodes.$(node)
     return type === 'qemu' ? qemu.$(vmid) : (lxc.$(vmid) as unknown as ReturnType<typeof qemu.$>)

@@ -215,7 +215,7 @@ export class QemuRepository extends GuestApi {
   }
 }
 
-/** Options as they are sent. This is the only place that reveals secrets in them. */
+/** Converts options to request parameters. This is the only place that reveals their secrets. */
 export function revealed(parameters: GuestOptions): Record<string, boolean | number | string> {
   return Object.fromEntries(
     Object.entries(parameters).map(([key, value]) => [key, value instanceof Secret ? value.reveal() : value]),

@@ -10,7 +10,9 @@ import {ask, asFlag, asNumber, asText, record, upidText, type Fields} from '../r
 export class MigrateRepository extends GuestApi {
   /** Why a guest cannot be migrated; needs quorum. `GET …/migrate`, for containers since 9.0. */
   check(guest: GuestRef): ResultAsync<MigrationCheck, Failure> {
-    return ask(`ask whether ${guestLabel(guest)} can move`, () => this.at(guest).migrate.$get(), record).map(checkFrom)
+    return ask(`check whether ${guestLabel(guest)} can migrate`, () => this.at(guest).migrate.$get(), record).map(
+      checkFrom,
+    )
   }
 
   /**
@@ -35,7 +37,10 @@ export class MigrateRepository extends GuestApi {
   }
 }
 
-/** VMs use underscores, containers hyphens. Allowed nodes are listed with an empty entry. */
+/**
+ * Parses the migration preconditions. Keys use underscores for VMs and hyphens for containers. Allowed nodes are listed
+ * with an empty entry.
+ */
 function checkFrom(row: Fields): MigrationCheck {
   const either = (key: string): unknown => row[key] ?? row[key.replaceAll('_', '-')]
   const forbidden = either('not_allowed_nodes')
@@ -67,7 +72,7 @@ function diskFrom(row: Fields): LocalDisk {
   })
 }
 
-/** The entries are texts, or objects with the text in `sid`. */
+/** Parses a list whose entries are strings, or objects with the string in `sid`. */
 function textsOf(value: unknown): string[] {
   if (!Array.isArray(value)) return []
   return value.map((resource: unknown) =>

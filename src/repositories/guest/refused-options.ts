@@ -23,8 +23,8 @@ export interface RefusedOption {
 }
 
 /**
- * The options that the server would refuse with "Parameter verification failed", found with the API description of its release.
- * Nothing is refused for releases newer than all descriptions.
+ * Predicts which options the server would reject with "Parameter verification failed", from the API schema of its
+ * release. Returns none if the release is newer than every bundled schema.
  */
 export async function refusedOptions({existing, options, release, type}: PlannedOptions): Promise<RefusedOption[]> {
   const path = `/nodes/{node}/${type}`

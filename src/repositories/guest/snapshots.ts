@@ -42,7 +42,7 @@ export class SnapshotRepository extends GuestApi {
   /** True if all disks of a guest support snapshots or linked clones; `GET …/feature`. */
   possible(guest: GuestRef, feature: 'clone' | 'snapshot' = 'snapshot'): ResultAsync<boolean, Failure> {
     return ask(
-      `ask whether ${guestLabel(guest)} can have ${feature === 'clone' ? 'linked clones' : 'snapshots'}`,
+      `check whether ${guestLabel(guest)} supports ${feature === 'clone' ? 'linked clones' : 'snapshots'}`,
       () => this.at(guest).feature.$get({feature}),
       record,
     ).map((row) => asFlag(row.hasFeature))

@@ -22,7 +22,7 @@ export function nowFrom(row: Fields, {type}: GuestRef): GuestNow {
   })
 }
 
-/** Values that were not measured are absent, not zero. */
+/** Parses one point of a guest's usage history. Values that were not measured are absent, not zero. */
 export function pointFrom(row: Fields, {type}: GuestRef): UsagePoint {
   return defined({
     time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),

@@ -21,7 +21,9 @@ export class PhysicalDiskRepository {
     ).map((rows) => rows.map((row) => diskFrom(node, row)))
   }
 
-  /** Ids of the PCI devices that connect disks, which have the class 01; `GET /nodes/{node}/hardware/pci` (needs Sys.Audit on `/`). */
+  /**
+   * IDs of the node's storage controllers (PCI class 01); `GET /nodes/{node}/hardware/pci` (needs Sys.Audit on `/`).
+   */
   controllers(node: string): ResultAsync<string[], Failure> {
     const {pci} = this.connection.api.nodes.$(node).hardware
     return ask(`list the PCI devices of node ${node}`, () => pci.$get(), records).map((rows) =>
@@ -59,8 +61,8 @@ export class PhysicalDiskRepository {
 }
 
 /**
- * SATA disks have a table of attributes, all others a text of `smartctl`. The raw value of an attribute begins with a number:
- * `35 (Min/Max 20/45)`, `20123h+05m`.
+ * Parses SMART data. SATA disks report a table of attributes, and other disks the text output of `smartctl`. The raw
+ * value of an attribute begins with a number: `35 (Min/Max 20/45)`, `20123h+05m`.
  */
 function conditionFrom({attributes, text}: Fields): DiskCondition {
   const rows = records.safeParse(attributes).data ?? []
@@ -98,13 +100,13 @@ function diskFrom(node: string, row: Fields): PhysicalDisk {
   })
 }
 
-/** Values can be padded with blanks, or `unknown`. */
+/** Trims a value, and treats `unknown` as missing. */
 function known(value: unknown): string | undefined {
   const text = asText(value)?.trim()
   return text === undefined || text === '' || text === 'unknown' ? undefined : text
 }
 
-/** -1 means none; releases before 8 report only one OSD. */
+/** Returns the Ceph OSDs on a disk. -1 means none; releases before 8 report only one OSD. */
 function osdsFrom(row: Fields): number[] | undefined {
   const list = row['osdid-list']
   const ids = (Array.isArray(list) ? list : [row.osdid])

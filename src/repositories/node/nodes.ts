@@ -23,7 +23,7 @@ export class NodeRepository {
     return this.read(node).map((row) => detailsFrom(node, row))
   }
 
-  /** The current values that lists of nodes also show. */
+  /** The node's current usage, with the same values as in node lists. */
   status(node: string): ResultAsync<NodeFigures, Failure> {
     return this.details(node).map((details) =>
       defined({
@@ -168,7 +168,7 @@ export class NodePowerRepository {
     ).map(() => undefined)
   }
 
-  /** Returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */
+  /** Sends a Wake-on-LAN packet and returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */
   wake(node: string): ResultAsync<string, Failure> {
     return ask(`wake node ${node}`, () => this.connection.api.nodes.$(node).wakeonlan.$post(), z.string())
   }

@@ -65,8 +65,8 @@ export class TaskRepository {
   }
 
   /**
-   * Sends SIGTERM to a task, and SIGKILL after five seconds. It is no error if the task has already ended. `DELETE
-   * /nodes/{node}/tasks/{upid}`
+   * Sends SIGTERM to a task, and SIGKILL after five seconds. Succeeds if the task has already ended.
+   * `DELETE /nodes/{node}/tasks/{upid}`
    */
   stop(upid: Upid): ResultAsync<void, Failure> {
     return ask(`stop task ${upid.upid}`, () => this.task(upid).$delete(), z.unknown()).map(() => undefined)

@@ -57,7 +57,7 @@ export class ClusterReader {
     return new ClusterReader(this.pve, this.api)
   }
 
-  /** Runs a lookup only once for this reader. The function is its own key, so it must not be created for each call. */
+  /** Caches a lookup for this reader. The function is the cache key, so pass the same function object each time. */
   once<T>(lookup: (reader: ClusterReader) => T): T {
     return this.#remember(lookup, () => lookup(this))
   }

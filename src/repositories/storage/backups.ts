@@ -21,7 +21,9 @@ export interface VzdumpOptions {
   readonly bwlimit?: number
   /** False keeps older backups. The request then fails if the storage already has the maximum number. */
   readonly remove?: boolean
-  /** `keep-all=1` has no such limit, but needs Datastore.Allocate on the storage. */
+  /**
+   * Retention policy. `keep-all=1` lifts the storage's limit on backups, but needs Datastore.Allocate on the storage.
+   */
   readonly 'prune-backups'?: string
 }
 
@@ -166,7 +168,7 @@ function volumeFrom(row: Fields): BackupVolume {
     protected: asFlag(row.protected),
     notes: asText(row.notes),
     verified: verification === undefined ? undefined : asText(verification.state) === 'ok',
-    // A fingerprint of the key, or just 1.
+    // For an encrypted backup, the API returns the key's fingerprint or 1.
     encrypted: name?.server === true ? !['0', undefined].includes(asText(row.encrypted)) : undefined,
   })
 }

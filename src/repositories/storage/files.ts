@@ -88,7 +88,7 @@ export interface UrlDownload {
   /** `import` is supported since 8.4. */
   readonly content: 'import' | 'iso' | 'vztmpl'
   readonly checksum?: Checksum
-  /** The server unpacks the file; ISO images only, since 8.1. */
+  /** Compression format for the server to unpack; ISO images only, since 8.1. */
   readonly compression?: string
   readonly anyCertificate?: boolean
 }

@@ -78,7 +78,7 @@ function stateFrom(row: Fields): StorageState {
     storage: asText(row.storage) ?? '',
     type: asText(row.type) ?? '',
     content: (asText(row.content) ?? '').split(',').filter((kind) => kind !== ''),
-    // Some releases omit these two fields if they are set.
+    // Some releases omit these two flags when they are true.
     enabled: row.enabled === undefined || asFlag(row.enabled),
     active: row.active === undefined || asFlag(row.active),
     shared: asFlag(row.shared),

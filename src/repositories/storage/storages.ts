@@ -12,7 +12,7 @@ import {ask, asFlag, asText, records, type Fields} from '../reply.js'
 
 export type StorageParameters = Readonly<Record<string, Secret | boolean | number | string>>
 
-/** Fields that every type has. */
+/** Fields that all storage types have. */
 const OWN: ReadonlySet<string> = new Set(['content', 'digest', 'disable', 'nodes', 'shared', 'storage', 'type'])
 
 /** The configuration of storages: `/storage`. */
@@ -26,7 +26,7 @@ export class StorageRepository {
     )
   }
 
-  /** The properties that decide about snapshots, for each storage. */
+  /** The properties of each storage that determine its snapshot support. */
   snapshotRules(): ResultAsync<ReadonlyMap<string, StorageRule>, Failure> {
     return this.list().map(
       (storages) =>

@@ -139,14 +139,20 @@ export class CommandAccess extends Service {
   }
 }
 
-/** For a new guest, the guests in the command line are only its source. */
+/**
+ * True if the privilege applies to the guest that the command creates. The guests on the command line are then only its
+ * source.
+ */
 function isForNewGuest({command}: CommandLine, privilege: string): boolean {
   return (
     / (clone|create|restore)$/.test(command) && !/^proxmox (snapshot|job) /.test(command) && privilege !== 'VM.Clone'
   )
 }
 
-/** The flags for `auth role`. It needs the values of those that name further settings, but no others: they may be secret. */
+/**
+ * The flags to pass to `auth role`. Values are included only if they name further settings, because other values may be
+ * secret.
+ */
 function flagsToRepeat({args, newGuests, options}: CommandLine): readonly string[] {
   if (newGuests === undefined) return options
   const kept = args.flatMap((word, index) => {
@@ -162,6 +168,6 @@ const toWhom = ({kind}: Grantee): string =>
 function unknownPrivilegesHint(command: string): string {
   if (/^proxmox (diff|export|plan)$/.test(command)) return 'Grant the role PVEAuditor on /'
   if (/^proxmox (apply|undo)$/.test(command))
-    return 'They depend on the changes. The role Administrator on / covers all kinds of resources'
-  return 'run it: the error of a refused request names the missing privilege'
+    return 'The required privileges depend on the changes. The role Administrator on / covers all kinds of resources'
+  return 'run the command: if it is refused, the error names the missing privilege'
 }

@@ -11,7 +11,7 @@ import {Service} from '../service.js'
 export interface GrantChange extends Grant, TaskResult {
   readonly changed: boolean
   readonly action: 'add' | 'remove'
-  /** The user did not exist before. */
+  /** Set if the user account was created for this grant. */
   readonly userCreated?: true
 }
 

@@ -54,7 +54,7 @@ export class AccessService extends Service {
       })
   }
 
-  /** Needs a login with a password. */
+  /** Changes a user's password. Needs a password login, not an API token. */
   changePassword(userid: string, password: Secret): ResultAsync<void, Failure> {
     return this.access.changePassword(userid, password)
   }

@@ -5,8 +5,8 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
 
 /**
- * Proxmox VE omits what a login may not see, so a "not found" can mean missing permissions, e.g. of a new token with
- * privilege separation.
+ * Explains missing guests. Proxmox VE hides everything that a login may not see, so "not found" can mean missing
+ * permissions, e.g. for a new token with privilege separation.
  */
 export class Visibility extends Service {
   private readonly access = this.pve.repository(AccessRepository)

@@ -33,7 +33,7 @@ export class BackupChangeService extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
   private readonly tasks = this.pve.service(TaskService)
 
-  /** Lists only have the first line of the notes. */
+  /** Reads the details of a backup, including its full notes. Lists only contain the first line of the notes. */
   show(backup: Backup): ResultAsync<BackupDetails, Failure> {
     return this.backups
       .facts(backup.node, backup.storage, backup.volume)
@@ -106,7 +106,7 @@ export class BackupChangeService extends Service {
     })
   }
 
-  /** Compares the result, even if the answer was lost. */
+  /** Checks that a change took effect by reading the backup again, even if the response was lost. */
   private settled(
     change: ResultAsync<void, Failure>,
     backup: Backup,

@@ -11,7 +11,7 @@ import {TaskService} from '../task/tasks.js'
 import type {PreparedRestore} from './restore-request.js'
 import {setWords} from './restore-route.js'
 
-/** Makes the changes that a restore request cannot express. Each one is skipped if it is done already. */
+/** Makes the changes that a restore request cannot express. Changes that are already made are skipped. */
 export class RestoreCompletion extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
   private readonly tasks = this.pve.service(TaskService)
@@ -33,7 +33,8 @@ export class RestoreCompletion extends Service {
       const misplaced = Object.entries(moves).filter(
         ([key, storage]) => readDisk('qemu', key, String(config[key])).storage !== storage,
       )
-      // A protected VM refuses to lose a drive, even one whose ISO image is gone. A killed attempt may have left it unprotected.
+      // Proxmox VE refuses to remove a drive from a protected VM, even if its ISO image is missing. A killed attempt
+      // may have left the VM unprotected.
       const isProtected = prepared.request.recovery !== undefined && saved.values['protection'] === '1'
       const unprotects = isProtected && unwanted.some((key) => isDiskKey(guest.type, key))
       const protects = unprotects || (isProtected && Number(config['protection']) !== 1)

@@ -25,7 +25,7 @@ export interface GuestCoverage extends GuestOnNode {
   readonly excludedDisks: readonly ExcludedDisk[]
   /** Newer backups with the same VMID that belong to another guest, e.g. of another server on shared storage. */
   readonly foreignBackups?: readonly string[]
-  /** Why it is unknown whether a newer backup belongs to the guest. */
+  /** Why the owner of a newer backup could not be verified. */
   readonly unverified?: string
 }
 
@@ -40,7 +40,7 @@ export interface CoverageReport {
   readonly guests: readonly GuestCoverage[]
   /** Storages that could not be listed. */
   readonly unseen: readonly UnseenStorage[]
-  /** The jobs could not be read without Sys.Audit on `/`. */
+  /** True if the backup jobs could not be read, which needs Sys.Audit on `/`. */
   readonly jobsUnseen: boolean
   /** Guests whose configuration could not be read. */
   readonly disksUnseen: readonly string[]
@@ -105,7 +105,7 @@ export class BackupCoverageService extends Service {
     return this.cluster.resources('vm').map(({guests}) => [...guests].sort((a, b) => a.vmid - b.vmid))
   }
 
-  /** Undefined without permission. */
+  /** Reads the backup jobs; undefined if the login may not see them. */
   private jobs(): ResultAsync<Jobs | undefined, Failure> {
     return ResultAsync.combine([this.backupJobs.list(), this.backupJobs.notBackedUp()])
       .map(([jobs, without]): Jobs | undefined => ({jobs, without: new Set(without)}))

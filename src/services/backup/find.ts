@@ -64,7 +64,10 @@ export class BackupInventoryService extends Service {
       .andThen((resources) => new ResultAsync(this.collect(resources, places, owners, signal)))
   }
 
-  /** Finds a backup by its volume or `GUEST@latest`. Deleted guests have a VMID, or a name in the notes of their backups. */
+  /**
+   * Finds a backup by volume ID or `GUEST@latest`. A deleted guest is found by its VMID, or by the name in the notes of
+   * its backups.
+   */
   find(text: string, places: BackupPlaces = {}): ResultAsync<Backup, Failure> {
     return parseBackupAddress(text).asyncAndThen((address) =>
       'volume' in address ? this.volume(address.volume, places) : this.ofGuest(address, places),
@@ -177,7 +180,7 @@ export class BackupInventoryService extends Service {
   }
 }
 
-/** True if a backup has the VMID of a guest, and its type as far as both are known. */
+/** True if a backup has the guest's VMID and, where both are known, the same type. */
 export function isBackupOf(backup: Backup, {type, vmid}: Owner): boolean {
   return backup.vmid === vmid && (type === undefined || backup.type === undefined || backup.type === type)
 }
@@ -191,7 +194,10 @@ export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'no
   }
 }
 
-/** The storages for backups. */
+/**
+ * Returns the backup storages to list, and those that are unavailable.
+ * Fails with `not-found` for an unknown node or storage, and `refused` if a named storage does not hold backups.
+ */
 export function backupPlaces(
   {nodes, storages}: ClusterResources,
   {node, storages: named}: BackupPlaces,
@@ -232,7 +238,7 @@ export function backupPlaces(
     if (!shared) for (const nodeName of able) requested.push({storage, shared, nodes: [nodeName]})
     for (const unusable of entries.filter((entry) => !usable(entry))) {
       if (shared && able.length > 0) continue
-      const reason = online.has(unusable.node) ? 'the storage is not available there' : 'the node is offline'
+      const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
       unseen.push({storage, node: unusable.node, reason})
     }
   }
@@ -259,7 +265,7 @@ function sameOwner(backups: readonly Backup[], name: string): Result<void, Failu
   const owners = [...new Map(backups.map((backup) => [`${backup.type ?? ''}/${backup.vmid ?? ''}`, backup])).values()]
   if (owners.length < 2) return ok(undefined)
   return fail('ambiguous-name', `there are backups of several guests named "${name}"`, {
-    hint: `Use the volume of a backup. The newest ones: ${owners.map(({volume}) => volume).join(', ')}`,
+    hint: `Use the volume ID of a backup. Newest backups: ${owners.map(({volume}) => volume).join(', ')}`,
     details: {name, candidates: owners.map(({type, vmid, volume}) => ({vmid, type, volume}))},
   })
 }

@@ -18,11 +18,11 @@ export function refusalInPlace(
 ): Failure | undefined {
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
-  // A name finds the backups of its VMID.
+  // Backups are looked up by VMID, so a name can also find the backups of an earlier guest with that VMID.
   const isFormer = madeAt(config) > Date.parse(backup.time)
   if (named !== backup.volume && (isFormer || !isSameGuest(target.type, config, saved.values))) {
     const why = isFormer
-      ? 'it is newer than the backup, which is of a former VM'
+      ? 'the backup is from an earlier VM with the same VMID'
       : `the backup is of another guest with VMID ${target.vmid}`
     return failure('conflict', `cannot overwrite ${label}: ${why}`, {
       hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(backup.volume)} --in-place`,

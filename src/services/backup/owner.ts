@@ -19,7 +19,7 @@ export interface OwnBackup<B> {
   readonly unverified?: Failure
 }
 
-/** Tells the backups of a guest from those of other guests with the same VMID: deleted ones, and those of other servers. */
+/** Distinguishes a guest's backups from those of deleted guests, and of guests on other servers, with the same VMID. */
 export class BackupOwnerService extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
 
@@ -40,7 +40,7 @@ export class BackupOwnerService extends Service {
       const saved = await this.backups.config(backup.node, backup.volume)
       if (saved.isErr()) {
         unverified ??= saved.error
-        // Each further request would wait for its timeout, too.
+        // Stop if the server does not respond: every further request would also time out.
         if (leavesOpen(saved.error)) break
       } else if (isSameGuest(type, config.value, parseSavedConfig(saved.value).values)) {
         return {newest: backup, foreign, ...defined({unverified})}

@@ -82,7 +82,7 @@ export class RestorePreparation extends Service {
     const free = allowDuplicate === true ? ok(undefined) : checkNewNames([plan.name], resources.guests)
     if (free.isErr()) return err(free.error)
     const settings = {
-      // A recovered guest stays stopped, so that its data is back even if the new node is smaller.
+      // A recovered guest stays stopped and needs no memory, so its data can be restored even on a smaller node.
       memoryBytes: request.recovery === undefined ? plan.memoryBytes : 0,
       name: plan.name,
       ...defined({node: request.node, memoryCeiling}),
@@ -113,7 +113,10 @@ export class RestorePreparation extends Service {
     }))
   }
 
-  /** Disks on thin storage need less than their size, but at least that of the archive. Backup servers only know the size of the disks. */
+  /**
+   * Checks that the restored disks fit. On thin storage they need less than their full size, but at least the size of
+   * the archive. A backup server only reports the size of the disks.
+   */
   private overflow(node: string, {backup, plan}: Draft): Promise<Failure | undefined> {
     const [place, another] = plan.storages
     const isArchive = parseBackupVolume(backup.volume)?.server === false
@@ -139,7 +142,7 @@ export class RestorePreparation extends Service {
         ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
         : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
     if (why !== undefined) return err(cannotInPlace(target, why))
-    // The old volumes of a container are deleted last, those of a VM first.
+    // Proxmox VE deletes a container's old volumes after the restore, but a VM's old volumes before it.
     const room = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
     const full = await this.reach.shortage(node, room)
     if (full !== undefined) return err(full)
@@ -171,7 +174,7 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
   }
 
   if (inPlace && vmid !== undefined) {
-    return fail('usage', '--vmid cannot be used with --in-place', {hint: 'Leave out --vmid: the guest keeps its VMID'})
+    return fail('usage', '--vmid cannot be used with --in-place', {hint: 'Omit --vmid: the guest keeps its VMID'})
   }
 
   const named = name === undefined ? undefined : checkGuestName(name)
@@ -224,7 +227,10 @@ function kindOf(
   return ok(isOriginal ? 'return' : 'copy')
 }
 
-/** Backups are also found by the name of a deleted guest, whose VMID may be another guest now. */
+/**
+ * Refuses to overwrite a guest with another name. The name of a deleted guest still finds its backups, but its VMID may
+ * have been reused.
+ */
 function otherGuest({backup: text}: RestoreRequest, {volume}: Backup, guest: Guest): Failure | undefined {
   const address = parseBackupAddress(text)
   if (address.isErr() || 'volume' in address.value) return undefined
@@ -260,7 +266,7 @@ function notLive(backup: Backup): Failure {
     'not-supported',
     `--live only works for backups of VMs on a Proxmox Backup Server, not for ${backup.volume} (${ownerLabel(backup)})`,
     {
-      hint: 'Leave out --live',
+      hint: 'Omit --live',
       details: {volume: backup.volume},
     },
   )

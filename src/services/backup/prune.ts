@@ -28,11 +28,11 @@ import {NodeRepository} from '../../repositories/node/nodes.js'
 
 export interface PruneRequest {
   readonly places: BackupPlaces
-  /** By default that of each storage. */
+  /** Default: the retention policy of each storage. */
   readonly keep?: Retention
   /** By default all guests with backups, including deleted ones. */
   readonly owners?: readonly Owner[]
-  /** Prune even if the decision of the server differs from ours. */
+  /** Prune even if the server would delete different backups than we calculated. */
   readonly trustServer: boolean
 }
 
@@ -53,13 +53,19 @@ export interface PrunePreview {
   readonly removed: number
   /** Newest first. */
   readonly backups: readonly PruneDecision[]
-  /** Some are kept because another guest, deleted or on another server, has backups with this VMID. The server ignores that. */
+  /**
+   * Set if extra backups are kept because a deleted guest, or a guest on another server, has backups with this VMID.
+   * The server does not tell them apart.
+   */
   readonly formerGuest?: true
 }
 
 export interface Pruned extends PrunePreview, TaskResult {}
 
-/** Deletes old backups by a retention policy. The server decides; its decision is checked before anything is deleted. */
+/**
+ * Deletes old backups by a retention policy. The server selects the backups, and its selection is verified before
+ * anything is deleted.
+ */
 export class BackupPruneService extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
   private readonly changes = this.pve.service(BackupChangeService)
@@ -138,7 +144,7 @@ export class BackupPruneService extends Service {
       request.keep === undefined ? await this.configured(node, storage) : ok<Retention, Failure>(request.keep)
     if (rules.isErr()) return err(rules.error)
     const keep = formatRetention(rules.value)
-    // Some releases refuse a preview with such rules.
+    // Some releases refuse to preview a policy that keeps everything.
     if (keepsAll(rules.value)) return ok([])
     const owners = request.owners ?? [undefined]
     const entries: PruneEntry[] = []
@@ -173,7 +179,7 @@ export class BackupPruneService extends Service {
       if (config.isErr()) continue
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
-      // Proxmox VE gives the VMID of a deleted VM to the next new one. The rules apply to each of them separately.
+      // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately.
       const items = counted
         .filter((entry) => !foreign.value.includes(entry))
         .map((entry) => ({entry, time: entry.time, group: entry.time * 1000 < madeAt(config.value) ? 'former' : 'own'}))
@@ -225,7 +231,10 @@ export class BackupPruneService extends Service {
     return ok(plan)
   }
 
-  /** A backup with a date in the future counts as the newest one, which would be deleted instead. */
+  /**
+   * Refuses to prune if a backup is dated in the future. It would count as the newest, and the real newest backup could
+   * be deleted.
+   */
   private misdated(storage: string, entries: readonly PruneEntry[]): Failure | undefined {
     const now = this.serverClock.now()
     const ahead = entries.filter(({mark, time, type, vmid}) => {
@@ -248,7 +257,7 @@ export class BackupPruneService extends Service {
     })
   }
 
-  /** Compares the decision of the server with our own. */
+  /** Compares the backups that the server would delete with our own calculation. */
   private async compare(
     node: string,
     storage: string,
@@ -277,17 +286,21 @@ export class BackupPruneService extends Service {
     )
     const different = own.filter(({item, mark}) => (mark === 'remove') !== (item.entry.mark === 'remove'))
     if (different.length === 0) return ok(undefined)
-    return fail('refused', `node ${node} would delete other backups on ${storage} than expected; nothing was deleted`, {
-      hint: `Check ${different.map(({item}) => item.entry.volume).join(', ')}. If the server is right, use --trust-server`,
-      details: {
-        reason: 'retention-differs',
-        differences: different.map(({item, mark}) => ({
-          volume: item.entry.volume,
-          server: item.entry.mark,
-          expected: mark,
-        })),
+    return fail(
+      'refused',
+      `node ${node} would delete different backups on ${storage} than expected; nothing was deleted`,
+      {
+        hint: `Check ${different.map(({item}) => item.entry.volume).join(', ')}. If the server is right, use --trust-server`,
+        details: {
+          reason: 'retention-differs',
+          differences: different.map(({item, mark}) => ({
+            volume: item.entry.volume,
+            server: item.entry.mark,
+            expected: mark,
+          })),
+        },
       },
-    })
+    )
   }
 }
 

@@ -11,7 +11,10 @@ export function wasNotPermitted({message}: Failure): boolean {
   return /only root can set|Permission check failed/.test(message)
 }
 
-/** A failed restore leaves an incomplete VM, or has deleted the container that it was to replace. */
+/**
+ * Adds to a failure what the restore left behind. It can leave an incomplete VM, or delete the container that it was
+ * replacing.
+ */
 export async function withRemains(
   pve: Pve,
   failed: Failure,
@@ -40,7 +43,7 @@ export async function withRemains(
   }
 }
 
-/** The guest is stopped, and stays so after a task that is still running. */
+/** Adds how to start the guest, which stays stopped even if its restore task is still running and later succeeds. */
 export function startLater(failed: Failure, {type, vmid}: Guest): Failure {
   const noun = guestNoun(type)
   const start = `homelab proxmox ${topicOf(type)} start ${vmid}`

@@ -16,30 +16,33 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly allowDuplicate?: boolean
   readonly vmid?: number
   readonly inPlace: boolean
-  /** By default the best one. */
+  /** Default: the best node. */
   readonly node?: string
   readonly settings: Omit<RestoreTarget, 'keepMounts' | 'keepNetwork' | 'kind' | 'name'>
-  /** By default not for a copy. */
+  /** Whether the NICs stay connected. Default: false for a clone. */
   readonly keepNetwork?: boolean
   readonly keepMounts?: boolean
-  /** Whether a thin storage may promise more than it has; by default yes. */
+  /** Whether thin storage may be overcommitted. Default: true. */
   readonly overcommit?: boolean
   readonly pool?: string
-  /** By default only if the guest was running before a restore in place. */
+  /** Whether to start the guest. Default: only after an in-place restore of a running guest. */
   readonly start?: boolean
   /** In place: stop a running guest. */
   readonly stop: boolean
   /** In place: back up the guest first. */
   readonly safetyCopy: boolean
-  /** KiB/s */
+  /** Bandwidth limit in KiB/s. */
   readonly bandwidthKib?: number
   /** Start the VM while it is being restored; backup servers only. */
   readonly live: boolean
-  /** Used if the login cannot restore the guest. Without it, such a restore is refused. */
+  /** Root shell to use if the login cannot restore the guest. Without a shell, such a restore is refused. */
   readonly ssh?: NodeShell | undefined
   /** Set if the caller removes raw LXC options from the copy before it starts. */
   readonly isIsolatedLater?: true
-  /** Set on a rebuilt cluster: the guest returns as it was under `vmid`, but without these settings. */
+  /**
+   * Set when recovering to a rebuilt cluster. The guest is restored unchanged under `vmid`, except for the settings in
+   * `without`.
+   */
   readonly recovery?: {readonly without: readonly string[]}
   /** Set if an interrupted attempt has finished the restore task, so that only the steps after it remain. */
   readonly done?: {readonly task: TaskReport; readonly guest: Guest}
@@ -62,5 +65,5 @@ export interface PreparedRestore {
   readonly warnings: readonly string[]
 }
 
-/** A restore that has its node, but no route yet. */
+/** A restore whose node is chosen, but not yet whether it runs through the API or over SSH. */
 export type PlacedRestore = Omit<PreparedRestore, 'route'>

@@ -41,7 +41,7 @@ interface RootRestore {
 }
 
 export interface RouteOptions {
-  /** For the command. Both are placeholders by default. */
+  /** The volume and VMID to show in the command. Both default to placeholders. */
   readonly volume?: string
   readonly vmid?: number
   /** Further parameters of the restore request. They replace saved settings. */
@@ -50,7 +50,9 @@ export interface RouteOptions {
   readonly without?: readonly string[]
 }
 
-/** The obstacle if SSH succeeds without output, which neither proves nor disproves a root shell. */
+/**
+ * The reason given if the SSH test succeeds without output, so that a root shell is neither confirmed nor ruled out.
+ */
 export const SSH_UNCONFIRMED = 'a root shell over SSH could not be confirmed: the test command printed nothing'
 
 /** The options of `qmrestore`. `qm create --archive` also accepts settings. */
@@ -106,7 +108,10 @@ export function restoreRoute(
   })
 }
 
-/** Returns the lines of `rootSettings` that the login cannot restore through the API. */
+/**
+ * Returns the lines of `rootSettings` that the login cannot restore through the API. Fails only if an API request
+ * fails.
+ */
 export function beyondLogin(pve: Pve, lines: readonly string[]): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
     if (lines.length === 0 || (await isRootLogin(pve))) return ok([])
@@ -175,8 +180,8 @@ function rootOnly({command, needs}: RootRestore, node: string, obstacle: string)
 }
 
 /**
- * Proxmox VE unpacks a container with its `lxc.idmap`, which fails unless the node grants these IDs to root. A fresh installation
- * grants only the default range. A file that cannot be read is no obstacle.
+ * Checks that the node grants root the IDs in a container's `lxc.idmap`, because Proxmox VE cannot unpack the container
+ * otherwise. A fresh installation grants only the default range. Unreadable files are skipped.
  */
 async function missingIdRanges(idmap: string | undefined, node: string, ssh?: NodeShell): Promise<Failure | undefined> {
   if (idmap === undefined || ssh === undefined) return undefined

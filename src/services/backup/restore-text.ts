@@ -25,7 +25,7 @@ export function restoreSteps({backup, node, plan, request, route, running, targe
   ].join('\n')
 }
 
-/** Lists what a restore as root takes over from the backup, for review. */
+/** Lists the settings that a restore as root takes from the backup, so that the user can review them. */
 export function rootSteps(node: string, settings: readonly string[]): string[] {
   const heading = `run the restore as root over SSH; these settings from the backup give the guest access to ${node}:`
   return [heading, ...settings.map((line) => `  ${line}`)]

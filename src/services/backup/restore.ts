@@ -40,7 +40,7 @@ export interface RestoredGuest extends GuestOnNode {
   readonly unpluggedNics?: readonly string[]
   readonly leftOutMounts?: readonly LeftOutMount[]
   readonly emptyVolumes?: readonly string[]
-  /** The settings that did not come back as they were saved. */
+  /** The restored settings that differ from the backup. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly string[]
 }
@@ -133,7 +133,8 @@ export class BackupRestoreService extends Service {
     if (made.isErr()) return err(await withRemains(this.pve, made.error, type, node))
     const {task, vmid: madeVmid} = made.value
     const fresh = {vmid: madeVmid, name: plan.name, type, node}
-    // A restore may have taken hours: its guest is kept under another name.
+    // If another guest took the name, rename the restored guest instead of removing it: the restore may have taken
+    // hours.
     const claimed =
       request.allowDuplicate === true ? ok(undefined) : await this.names.settle(fresh, waitOptions, {keep: true})
     if (claimed.isErr()) return err(claimed.error)
@@ -148,7 +149,7 @@ export class BackupRestoreService extends Service {
     const {power} = this
     const {backup, request, running, type} = prepared
     waitOptions.onCritical?.(
-      `${guestLabel(target)} may be stopped, or a task of it still running. To see them: homelab proxmox task list --guest ${target.vmid}. To start it afterwards: homelab proxmox ${topicOf(target.type)} start ${target.vmid}`,
+      `${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: homelab proxmox task list --guest ${target.vmid}. To start the guest afterwards: homelab proxmox ${topicOf(target.type)} start ${target.vmid}`,
     )
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})
@@ -187,12 +188,12 @@ export class BackupRestoreService extends Service {
       .mapErr((failed) => withCopy(failed, copy))
   }
 
-  /** Starts the guest again if it was running; nothing was changed yet. */
+  /** Restarts the guest if it was running. Used when the restore failed before it changed anything. */
   private async putBack(failed: Failure, target: Guest, ran: boolean, waitOptions: WaitOptions): Promise<Failure> {
     if (!ran) return failed
     waitOptions.onStep?.({text: `start ${guestLabel(target)} again`})
     const started = await this.power.power('start', target, {}, lasting(waitOptions, this.clock))
-    if (started.isOk()) return {...failed, message: `${failed.message}; ${guestLabel(target)} runs again`}
+    if (started.isOk()) return {...failed, message: `${failed.message}; ${guestLabel(target)} is running again`}
     const message = `${failed.message}; ${guestLabel(target)} could not be started again (${started.error.message})`
     return startLater({...failed, message}, target)
   }

@@ -35,7 +35,7 @@ export async function startAsRoot(
     if (late !== undefined) return ok(late)
     if (ended.isErr()) return err(ended.error)
     return fail('outcome-unknown', `${words[0]} ended on ${node}, but its task was not found`, {
-      hint: `To look for it: homelab proxmox task list --node ${node} --type ${type}`,
+      hint: `To find the task: homelab proxmox task list --node ${node} --type ${type}`,
     })
   }
 }

@@ -86,7 +86,7 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
   })
 }
 
-/** A restore by root cannot leave out raw LXC options, which can mount anything. */
+/** Refuses a raw LXC option that mounts a directory of the node. A restore as root cannot omit such options. */
 function sharedMount(key: string, {values}: SavedConfig): Failure {
   const value = values[key] ?? ''
   return failure('refused', `the container mounts a directory of its node with a raw LXC option: ${key}: ${value}`, {

@@ -17,16 +17,16 @@ import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 
-/** How often to follow a guest to another node. */
+/** How many times a backup follows a migrating guest to another node. */
 const MAX_MOVES = 4
-/** A locked guest cannot be backed up, but this lock goes with the running backup. */
+/** The lock that a running backup holds. Unlike other locks, it is released when that backup ends. */
 const BACKUP_LOCK = 'backup'
 
 /** A backup as `--dry-run` prints it. */
 export interface BackupPreview extends Pick<Guest, 'name' | 'node' | 'type' | 'vmid'> {
   readonly storage: string
   readonly shared: boolean
-  /** Running backups on the node, which come first. */
+  /** Backups that are already running on the node and must finish first. */
   readonly busy: readonly string[]
 }
 
@@ -39,10 +39,13 @@ export interface StartedBackup extends GuestOnNode {
 
 export type BackupResult = BackupMade | StartedBackup
 
-/** Called if other tasks on the node come first, because a node makes only one backup at a time. */
+/** Called if the backup must wait for other tasks, because a node runs only one backup at a time. */
 export type OnBusy = (guest: Guest, upids: readonly string[]) => void
 
-/** Backs up guests, with a task for each. The new volume on the storage proves the backup, not the result of the task. */
+/**
+ * Backs up guests, one task per guest. A backup succeeds if its volume appears on the storage, whatever the task
+ * reports.
+ */
 export class BackupRunService extends Service {
   readonly #turns = new NodeLimit(1)
 
@@ -69,7 +72,7 @@ export class BackupRunService extends Service {
     })
   }
 
-  /** Plans a backup without checking the guest and the storage, because other backups come first; this is done when the backup starts. */
+  /** Plans a backup that is queued behind others. The guest and the storage are checked only when the backup starts. */
   later(guest: Guest, request: BackupRequest, onBusy: OnBusy): Result<Plan<object, BackupResult>, Failure> {
     const run = async (options: ApplyOptions): Promise<Result<BackupResult, Failure>> => {
       const made = await this.run(guest, request, options, onBusy)
@@ -106,7 +109,7 @@ export class BackupRunService extends Service {
 
   private async check({fleecing}: BackupRequest): Promise<Result<void, Failure>> {
     if (fleecing === undefined) return ok(undefined)
-    return this.releases.require('fleecing', '8.2', 'Leave --fleecing out')
+    return this.releases.require('fleecing', '8.2', 'Omit --fleecing')
   }
 
   private async attempt(
@@ -123,7 +126,7 @@ export class BackupRunService extends Service {
     const join = async (upid: string): Promise<Attempt<BackupResult>> => {
       if (options.detach === true) return ok({...backupFacts(guest, state), upid, adopted: true})
       const adopted = await this.verification.adopt(guest, state, upid, options)
-      // That backup has failed, or was stored elsewhere.
+      // The running backup failed or went to another storage, so start our own.
       return adopted.isOk() && adopted.value === undefined
         ? this.attempt(guest, request, options, onBusy)
         : adopted
@@ -139,7 +142,7 @@ export class BackupRunService extends Service {
     if (sent.value === undefined) return ok('moved')
     const first = await this.submission.earlier(guest, sent.value, known)
     if (first !== undefined) {
-      // Another client was slightly faster, and ours is still waiting for its turn.
+      // Another client started its backup first. Cancel ours, which is still queued.
       await this.submission.withdraw(sent.value, guest, options)
       return join(first)
     }
@@ -173,7 +176,7 @@ export class BackupRunService extends Service {
     >
   > {
     const {backups, cluster, guests, storages, taskList} = this
-    // A backup is made without pending changes.
+    // Backups do not include pending changes, so read the active configuration.
     const found = await following(cluster, listed, (guest) =>
       guests.config(guest, {current: true}).map((config) => ({guest, config})),
     )
@@ -186,7 +189,7 @@ export class BackupRunService extends Service {
     if (state.value.freeBytes === 0 && state.value.type !== 'pbs') return err(full(storage, node))
     const before = await backups.list(node, storage, guest.vmid)
     if (before.isErr()) return err(before.error)
-    // Read last: a task that is missing here was started at the same time as ours.
+    // Read the tasks last, so that any task missing from this list was started at the same time as ours.
     const tasks = await taskList.list(node, {type: 'vzdump', limit: 200})
     if (tasks.isErr()) return err(tasks.error)
     const active = tasks.value.filter(({state: now}) => now === 'running')
@@ -204,7 +207,7 @@ export class BackupRunService extends Service {
     })
   }
 
-  /** The default of vzdump. */
+  /** The storage that vzdump uses by default on the node. */
   private async defaultStorage(node: string): Promise<string> {
     return (await this.backups.defaults(node)).map(({storage}) => storage).unwrapOr(undefined) ?? 'local'
   }
@@ -213,7 +216,7 @@ export class BackupRunService extends Service {
 function locked(guest: Guest, lock: string): Failure {
   const over =
     lock === BACKUP_LOCK
-      ? 'If no backup is running on its node, the lock is left from an interrupted one'
+      ? 'If no backup is running on its node, the lock was left by an interrupted backup'
       : `Another operation (${lock}) is running, or was interrupted. To list tasks: homelab proxmox task list --guest ${guest.vmid}`
   return failure('locked', `${guestLabel(guest)} is locked (${lock}) and cannot be backed up`, {
     hint: `${over}. To remove the lock: homelab proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`,

@@ -17,7 +17,7 @@ export class SafetyCopies extends Service {
   private readonly changes = this.pve.service(BackupChangeService)
   private readonly submission = this.pve.service(BackupSubmission)
 
-  /** Protected backups neither count for a retention policy nor are deleted by it. */
+  /** Makes a safety copy. It is protected, so retention policies neither count nor delete it. */
   async make(
     target: Guest,
     restored: Backup,
@@ -28,7 +28,7 @@ export class SafetyCopies extends Service {
     const made = await this.runs.run(target, {...request, 'notes-template': notes}, waitOptions)
     if (made.isErr()) return err(withoutCopy(target, await this.withdrawn(target, made.error, waitOptions)))
     if (!('volume' in made.value)) return ok(undefined)
-    // An ordinary backup that was already running.
+    // A regular backup was already running and serves as the safety copy; leave it unmarked.
     if (made.value.adopted === true) return ok(made.value)
     const copy: Backup = {...made.value, protected: true, shared: restored.shared}
     const marked = await this.changes.setNotes(copy, notes)
@@ -36,7 +36,7 @@ export class SafetyCopies extends Service {
     const removed = await this.changes
       .protect(copy, false)
       .andThen((unprotected) => this.changes.delete(unprotected, waitOptions))
-    const left = removed.isOk() ? '' : `. Delete this backup, or GUEST@latest means it: ${copy.volume}`
+    const left = removed.isOk() ? '' : `. Delete this backup, or GUEST@latest will refer to it: ${copy.volume}`
     return err(
       withoutCopy(target, {
         ...marked.error,
@@ -45,7 +45,7 @@ export class SafetyCopies extends Service {
     )
   }
 
-  /** Stops a backup after the command has stopped waiting for it, because it would keep the guest locked. */
+  /** Cancels the backup task if the command stopped waiting for it, because the task would keep the guest locked. */
   private async withdrawn(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
     const {hint: _hint, upid, ...rest} = failed
     if (upid === undefined || !goesOn(failed) || failed.details?.['adopted'] === true) return failed

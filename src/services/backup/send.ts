@@ -44,14 +44,15 @@ export class BackupSubmission extends Service {
           fleecing: guest.type === 'qemu' ? fleecing : undefined,
         }),
       })
-    // Without `keep-all` the server refuses more backups than the storage keeps, unless they are protected; it needs a further permission.
+    // Without `keep-all`, the server refuses an unprotected backup once the storage has its maximum number. `keep-all`
+    // needs an extra privilege.
     const start = () =>
       remove === false && options.protected !== true
         ? run({'prune-backups': 'keep-all=1'}).orElse((failed) =>
             failed.kind === 'permission' ? run({remove}) : err(failed),
           )
         : run(defined({remove}))
-    // The server would make a second backup. So the request is repeated only if there certainly is no backup yet.
+    // The server accepts duplicate backup requests, so retry only if no backup has started.
     const mayRepeat = async () =>
       (await this.taskList.list(node, {type: 'vzdump', vmid}))
         .map((tasks) => tasks.every(({upid}) => !isNew(upid, known)))
@@ -71,7 +72,7 @@ export class BackupSubmission extends Service {
     return own?.state === 'running' && first?.upid !== ours ? first?.upid : undefined
   }
 
-  /** Stops a backup that waits for its turn. */
+  /** Cancels our queued backup task. */
   async withdraw(upid: string, guest: Guest, {onStep: _, ...quiet}: WaitOptions): Promise<void> {
     const task = parseUpid(upid)
     if (task === undefined) return
@@ -93,7 +94,10 @@ function startOf(upid: string): number {
   return parseUpid(upid)?.startTime.getTime() ?? 0
 }
 
-/** `known` has only the last tasks of the node, so one that started before all of them is not new. */
+/**
+ * True if a task is new. `known` holds only the node's recent tasks, so a task that is older than all of them is not
+ * new.
+ */
 function isNew(upid: string, known: ReadonlySet<string>): boolean {
   const isOld = known.size > 0 && startOf(upid) < Math.min(...[...known].map((knownUpid) => startOf(knownUpid)))
   return !known.has(upid) && !isOld

@@ -15,7 +15,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {whereNow} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
-/** How often to check the storage, because its list may be updated later than the task. */
+/** How many times to list the storage, because a new volume can appear after its task has ended. */
 const LOOKS_FOR_VOLUME = 3
 const LOG_LINES_ON_FAILURE = 10
 
@@ -33,7 +33,7 @@ export interface BackupMade extends GuestOnNode {
   readonly warnings?: readonly string[]
 }
 
-/** `moved`: the guest is on another node, and nothing was done. */
+/** The result of one backup attempt. `moved` means that the guest is on another node, and nothing was done. */
 export type Attempt<T> = Result<T | 'moved', Failure>
 
 /** Checks whether a backup exists on its storage, whatever the result of its task. */
@@ -90,7 +90,7 @@ export class BackupVerification extends Service {
     )
   }
 
-  /** The node of the task is offline, but a shared storage may show whether the backup is complete. */
+  /** Checks the shared storage for a complete backup after the task's node went offline. */
   async afterSilence(
     guest: Guest,
     state: StorageState,
@@ -106,7 +106,9 @@ export class BackupVerification extends Service {
       return ok({...made(guest, state, found.value, report), warnings: [warning]})
     }
 
-    const looked = found.isOk() ? `storage ${state.storage} has no new backup of it` : 'the storage cannot be listed'
+    const looked = found.isOk()
+      ? `storage ${state.storage} has no new backup of the guest`
+      : 'the storage cannot be listed'
     return fail('outcome-unknown', `${failed.message}; ${looked}`, {
       ...(failed.hint !== undefined && {hint: failed.hint}),
       upid,
@@ -114,7 +116,7 @@ export class BackupVerification extends Service {
     })
   }
 
-  /** The new volume; `archive` is its name in the log. */
+  /** Finds the new backup volume. `archive` is its name in the task log. */
   private async newVolume(
     guest: Guest,
     state: StorageState,
@@ -139,7 +141,9 @@ export class BackupVerification extends Service {
     }
   }
 
-  /** Lists a shared storage on another node if necessary. */
+  /**
+   * Lists the guest's backups on a storage, through another node if the storage is shared and the guest's node fails.
+   */
   private async volumes(guest: Guest, {shared, storage}: StorageState): Promise<Result<Backup[], Failure>> {
     const {backups, cluster} = this
     const at = (node: string) =>
@@ -176,7 +180,7 @@ function taskFailed(
   reason: string | undefined,
   log: readonly string[] | undefined,
 ): Failure {
-  // The exit status is only `job errors`.
+  // The exit status of a failed backup is only `job errors`, so also check the reason from the log.
   const isStopped = /interrupt/.test(report.exitStatus) || reason === undefined || reason === ''
   const said = isStopped ? report.exitStatus : reason
   const failed = taskFailure(`backup of ${guestLabel(guest)}`, report, log ?? [], said)
@@ -193,7 +197,7 @@ function noBackup(
     'task-failed',
     `backup of ${guestLabel(guest)} failed: its task ended with ${report.exitStatus}, but storage ${storage} has no new backup`,
     {
-      hint: `For the whole log: homelab proxmox task log ${shellWord(report.upid)}`,
+      hint: `For the full log: homelab proxmox task log ${shellWord(report.upid)}`,
       upid: report.upid,
       taskLog: (log ?? []).slice(-LOG_LINES_ON_FAILURE),
       details: {reason: 'no-backup', vmid: guest.vmid, node: guest.node, storage, exitStatus: report.exitStatus},
@@ -206,7 +210,7 @@ function unseen(guest: Guest, {storage}: StorageState, report: TaskReport, why: 
     'outcome-unknown',
     `cannot check the backup of ${guestLabel(guest)}, whose task ended with ${report.exitStatus}: ${why.message}`,
     {
-      hint: `To look for it: homelab proxmox backup list ${guest.vmid} --storage ${shellWord(storage)}`,
+      hint: `To check for the backup: homelab proxmox backup list ${guest.vmid} --storage ${shellWord(storage)}`,
       upid: report.upid,
       details: {reason: 'not-looked', vmid: guest.vmid, node: guest.node, storage, exitStatus: report.exitStatus},
     },

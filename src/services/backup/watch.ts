@@ -51,7 +51,7 @@ export class BackupWatch extends Service {
     return ok({report: report.value, ...defined({log})})
   }
 
-  /** False if the cluster does not answer either. */
+  /** True if the cluster reports the node as offline; false if the cluster is unreachable too. */
   private async isOffline(node: string): Promise<boolean> {
     const resources = await this.cluster.resources('node')
     return (

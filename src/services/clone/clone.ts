@@ -33,7 +33,7 @@ export interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling
   /** Name or VMID. */
   readonly source: string
   readonly name: string
-  /** Accept a name that another guest has, or a number. */
+  /** Allow a name that is numeric, or that another guest already has. */
   readonly allowDuplicate?: boolean
   readonly linked: boolean
   readonly snapshot?: string
@@ -48,7 +48,7 @@ export interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling
   readonly description?: string
 }
 
-/** The JSON output of `clone --dry-run`. Released fields keep their meaning. */
+/** The JSON output of `clone --dry-run`. Do not change the meaning of released fields. */
 export interface ClonePreview extends GuestOnNode {
   readonly name: string
   readonly source: {

@@ -7,8 +7,10 @@ import {namelessHint} from '../../domain/guest/nameless.js'
 import {closest} from '../../domain/text/suggest.js'
 
 /**
- * Finds a template by VMID or name. Templates on different nodes can have the same name; all of them are returned, because any
- * can be cloned.
+ * Finds a template by VMID or name. Templates on different nodes can share a name; all are returned, because any of
+ * them can be cloned.
+ * Fails with `not-found` if no template of this type matches. Fails with `ambiguous-name` if two are on the same node,
+ * or if the text is both a VMID and another guest's name.
  */
 export function findTemplate(
   guests: readonly Guest[],
@@ -24,9 +26,9 @@ export function findTemplate(
   if (crowded !== undefined) {
     return fail(
       'ambiguous-name',
-      `${templates.length} templates are called "${nameOrId}", more than one of them on ${crowded.node}`,
+      `${templates.length} templates are named "${nameOrId}", and more than one is on ${crowded.node}`,
       {
-        hint: `Use the VMID of the one you mean: ${templates.map(({vmid, node}) => `${vmid} (on ${node})`).join(', ')}`,
+        hint: `Use a VMID instead: ${templates.map(({vmid, node}) => `${vmid} (on ${node})`).join(', ')}`,
         details: {name: nameOrId, candidates: templates.map(({vmid, node}) => ({vmid, node}))},
       },
     )

@@ -73,13 +73,16 @@ function checkStorage({layers}: GuestCreateRequest, linked: boolean): Result<voi
     'usage',
     'a linked clone stays on the storage of its template: --storage cannot be combined with --linked',
     {
-      hint: 'Leave one of them out',
+      hint: 'Omit one of the two flags',
       details: {field: 'storage', value: storage},
     },
   )
 }
 
-/** Disks only grow, and the list of guests already shows the size of the template's boot disk. */
+/**
+ * Refuses a `--disk-size` below the template's boot disk, because disks can only grow. The guest list already has that
+ * size.
+ */
 function checkDiskSize({layers}: GuestCreateRequest, copies: readonly Guest[]): Result<void, Failure> {
   const minimum = Math.max(...copies.map((copy) => copy.diskBytes ?? 0))
   const {diskBytes} = layers.requested

@@ -272,8 +272,8 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         node,
         vmid: from,
         type: type === 'qemu' ? 'qmclone' : 'vzclone',
-        // The task log of a container's clone may not contain the VMID. But a container can only be cloned once at a time, and
-        // the new one exists from the start.
+        // The log of a container clone may not name the new VMID. But a container has only one clone task at a time,
+        // and the new container exists as soon as the task starts.
         isOurs: (log) =>
           log.some((line) => new RegExp(`\\b${vmid}\\b`).test(line)) ||
           (type === 'lxc' &&

@@ -108,7 +108,7 @@ function containerChangesOn(
   return {setup: withoutDescription(setup), creation: creationOn(node, layers), ...defined({password})}
 }
 
-/** The notes are already part of the clone request. */
+/** Returns the description option, which is sent with the clone request itself. */
 function descriptionIn({options}: {readonly options: GuestOptions}): string | undefined {
   return options['description'] === undefined ? undefined : String(options['description'])
 }

@@ -12,7 +12,7 @@ import {Service} from '../service.js'
 export interface HaRule {
   readonly name: string
   readonly kind: NewHaRule['kind']
-  /** Names, or VMIDs of guests without one. */
+  /** Guest names, or VMIDs for unnamed guests. */
   readonly guests: readonly string[]
   /** Nodes with optional priorities: `pve1:2`. */
   readonly nodes: readonly string[]

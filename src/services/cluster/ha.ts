@@ -113,14 +113,14 @@ export class HaService extends Service {
         return ok(undefined)
       return state === 'error'
         ? fail('task-failed', `HA cannot bring ${guestLabel(guest)} into the state "${wanted ?? 'removed'}"`, {
-            hint: `Correct the cause, then: homelab proxmox ha set ${guest.vmid} --state disabled, and again --state started`,
+            hint: `Fix the cause, then run: homelab proxmox ha set ${guest.vmid} --state disabled, and repeat it with --state started`,
           })
         : undefined
     }
     const late = (why: 'interrupted' | 'timeout'): Result<void, Failure> =>
       why === 'interrupted'
-        ? fail(why, 'interrupted; HA works on it')
-        : fail(why, `HA has not taken up ${guestLabel(guest)} yet: ${state ?? 'not seen'}`, {
+        ? fail(why, 'interrupted; HA is still applying the change')
+        : fail(why, `HA has not applied the change to ${guestLabel(guest)} yet: ${state ?? 'not seen'}`, {
             hint: 'To see its state: homelab proxmox ha list',
           })
     const {clock} = this

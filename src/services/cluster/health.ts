@@ -12,15 +12,15 @@ import {Service} from '../service.js'
 /** State of nodes, quorum, HA and clocks. Unavailable parts are absent. */
 export interface ClusterHealth extends ClusterOverview {
   readonly ha?: HaStatus
-  /** `HEALTH_OK`; absent without Ceph. */
+  /** Ceph's health, e.g. `HEALTH_OK`; absent without Ceph. */
   readonly ceph?: string
-  /** How far the clock of each node is ahead of this computer, in seconds. */
+  /** How far the clock of each node is ahead of this machine, in seconds. */
   readonly clockOffsetSeconds?: Readonly<Record<string, number>>
   /** Possible problems, one sentence each. */
   readonly remarks: readonly string[]
 }
 
-/** Combines the state of all parts of the cluster, and finds problems that only become visible that way. */
+/** Combines the state of nodes, quorum, HA and Ceph, and finds problems that only show in combination. */
 export class ClusterHealthService extends Service {
   private readonly state = this.pve.service(ClusterService)
   private readonly info = this.pve.repository(ClusterInfoRepository)

@@ -14,12 +14,12 @@ export interface PoolRow extends Pool {
 }
 
 export interface PoolContent extends Pool {
-  /** Names, or VMIDs of guests without one. */
+  /** Guest names, or VMIDs for unnamed guests. */
   readonly guests: readonly string[]
   readonly storages: readonly string[]
 }
 
-/** Members to add or remove, without those for which nothing changes. */
+/** Members to add or remove, excluding those that need no change. */
 export interface PoolChange extends PoolMembers, TaskResult {
   readonly pool: string
   readonly changed: boolean

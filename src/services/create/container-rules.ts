@@ -25,7 +25,10 @@ export class ContainerCreation extends Service implements GuestCreation<Containe
     super(pve)
   }
 
-  /** An argument that is the exact name or VMID of a template means that one; otherwise it is the start of a template file's name. */
+  /**
+   * Chooses how to create the container. The exact name or VMID of a template guest selects cloning; any other source
+   * is the prefix of a template file name.
+   */
   makerOf({source}: ContainerCreateRequest, {guests}: ClusterResources): GuestMaker<ContainerCreateRequest> {
     return source.kind === 'appliance' && isTemplate(source.name, guests)
       ? this.fromTemplates
@@ -50,7 +53,7 @@ export class ContainerCreation extends Service implements GuestCreation<Containe
     return leavesStorageOpen({creation: creationOn(undefined, layers), setup})
   }
 
-  /** Only images need a newer release, which is checked when they are searched. */
+  /** Checks nothing: only OCI images need a newer release, and their lookup checks that. */
   checkRelease(): ResultAsync<void, Failure> {
     return okAsync(undefined)
   }

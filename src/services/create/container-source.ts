@@ -18,7 +18,7 @@ import {VolumeFinder} from '../file/find.js'
 import {placesOf, requireOci} from '../file/place.js'
 
 const SEE_TEMPLATES =
-  'See what the storages have: homelab proxmox template files; and what can be downloaded: homelab proxmox template available'
+  'To list the templates on your storages: homelab proxmox template files; to list downloadable templates: homelab proxmox template available'
 
 /** The requested source of a new container. */
 export type ContainerSource =
@@ -131,7 +131,7 @@ export class ContainerSourceService extends Service {
     const template = called.find((guest) => guest.template)
     if (container === undefined && template !== undefined) return err(ofVms(source, template))
     if (container !== undefined) {
-      return fail('not-found', `"${source.name}" is a container, not a file that containers are made of`, {
+      return fail('not-found', `"${source.name}" is a container, not a container template file`, {
         hint: `Copy it with: homelab proxmox lxc clone ${shellWord(source.name)} NAME`,
         details: {template: source.name, vmid: container.vmid},
       })
@@ -145,7 +145,7 @@ export class ContainerSourceService extends Service {
     return this.offered(source, resources, node, options, missing)
   }
 
-  /** Templates in the catalogue, if no storage has the requested one. */
+  /** Searches the catalogue for a template that no storage has. */
   private async offered(
     source: Extract<ContainerSource, {kind: 'appliance'}>,
     resources: ClusterResources,
@@ -232,23 +232,23 @@ function templateStorage(
   const able = storages.filter((nodeStorage) => nodeStorage.node === node && holdsTemplates(nodeStorage))
   if (named !== undefined) {
     const chosen = able.find(({storage}) => storage === named)
-    return chosen === undefined ? err(`storage ${named} does not hold container templates there`) : ok(chosen)
+    return chosen === undefined ? err(`storage ${named} does not hold container templates on this node`) : ok(chosen)
   }
 
   const [only] = able
-  if (only === undefined) return err('no storage there holds container templates')
+  if (only === undefined) return err('no storage on this node holds container templates')
   if (able.length === 1) return ok(only)
   const names = able.map(({storage}) => storage).join(', ')
   const local = able.find(({storage}) => storage === 'local')
   return local === undefined
-    ? err(`several storages there hold container templates (${names}): choose with --template-storage`)
+    ? err(`several storages on this node hold container templates (${names}): choose with --template-storage`)
     : ok(local)
 }
 
 function ofVms({name, namedBy}: Extract<ContainerSource, {kind: 'appliance'}>, template: Guest): Failure {
-  const who = namedBy === undefined ? '' : `, which the machine class "${namedBy}" names,`
-  return failure('not-found', `"${name}"${who} is a template of VMs, and no container can be made of it`, {
-    hint: `Name what containers are made of: homelab proxmox template list; or clone it: homelab proxmox vm create NAME ${shellWord(name)}`,
+  const who = namedBy === undefined ? '' : ` (from the machine class "${namedBy}")`
+  return failure('not-found', `"${name}"${who} is a VM template and cannot be used for a container`, {
+    hint: `Choose a container template: homelab proxmox template list; or create a VM from it: homelab proxmox vm create NAME ${shellWord(name)}`,
     details: {template: name, vmid: template.vmid, ...(namedBy !== undefined && {class: namedBy})},
   })
 }

@@ -22,7 +22,7 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
   private readonly finisher = this.pve.service(GuestFinishService)
   private readonly names = this.pve.service(NameClaim)
 
-  /** A plan for each guest, if all of them can be created. */
+  /** Returns one plan per guest. Fails if any of the guests cannot be created. */
   plan(batches: readonly GuestBatch<R>[]): ResultAsync<GuestCreatePlan[], Failure> {
     return this.preparation.prepare(batches).map((all) => all.map((prepared) => this.planOf(prepared)))
   }
@@ -99,7 +99,7 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
     const what = guest.source.kind === 'template' ? 'clone' : 'create'
     if (options.detach === true && rest.length > 0) {
       return fail('usage', `--no-wait cannot be combined with further steps: ${rest.join(', ')}`, {
-        hint: `Leave --no-wait out, or run these steps later with homelab proxmox ${topicOf(type)} commands`,
+        hint: `Omit --no-wait, or run these steps later with homelab proxmox ${topicOf(type)} commands`,
       })
     }
 

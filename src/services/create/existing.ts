@@ -76,7 +76,7 @@ export class ExistingGuests extends Service {
     })
   }
 
-  /** For use after a failed creation: if another client has just created the guest, this one is used. */
+  /** Recovers from a failed creation: if another client has just created the same guest, uses that guest. */
   or<Created>(
     created: ResultAsync<Created, Failure>,
     type: GuestType,
@@ -153,7 +153,7 @@ export class ExistingGuests extends Service {
   ): Promise<Result<ExistingGuest, Failure>> {
     const label = guestLabel(guest)
     if (options.detach === true) {
-      return fail('usage', `--no-wait cannot finish the creation of ${label}`, {hint: 'Leave --no-wait out'})
+      return fail('usage', `--no-wait cannot finish the creation of ${label}`, {hint: 'Omit --no-wait'})
     }
 
     const made = mark.template.length > 0 ? 'clone' : 'create'
@@ -162,7 +162,7 @@ export class ExistingGuests extends Service {
     const config = await this.guests.config(guest)
     if (config.isErr()) return err(config.error)
     const {status, steps} = finished.value
-    // The request may have changed since the first attempt, in settings that are only applied at the creation.
+    // The request may have changed since the first attempt, in settings that only apply at creation.
     const compared = compare(guest, config.value, settings)
     const warnings = [...finished.value.warnings.map((text) => `${name}: ${text}`), ...(compared.warnings ?? [])]
     if (finish.isRunning === true && steps.some(({step}) => step === 'configure')) {
@@ -225,7 +225,7 @@ export class ExistingGuests extends Service {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
       const topic = topicOf(guest.type)
       return fail('locked', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
-        hint: `Repeat the command when its task has ended: homelab proxmox task list --node ${guest.node}. If there is none: homelab proxmox ${topic} unlock ${guest.vmid}, then homelab proxmox ${topic} delete ${guest.vmid}`,
+        hint: `Run the command again when the creation task has ended: homelab proxmox task list --node ${guest.node}. If no task is running: homelab proxmox ${topic} unlock ${guest.vmid}, then homelab proxmox ${topic} delete ${guest.vmid}`,
         details: {vmid: guest.vmid, node: guest.node, lock},
       })
     })

@@ -38,11 +38,11 @@ export interface SetupSteps {
 }
 
 export interface Finish extends SetupSteps {
-  /** True if the guest is marked as unfinished. The mark is removed after the last step. */
+  /** True if the guest is marked as unfinished. The marker is removed after the last step. */
   readonly isMarked?: boolean
   /** True if other guests have the same name, so that `--if-not-exists` cannot find this one. */
   readonly sharesName?: boolean
-  /** True if the guest needs no start before the wait. */
+  /** True if the guest is already running, so that it need not be started before the wait. */
   readonly isRunning?: boolean
   /** The last step, before the guest is started. */
   readonly last?: {
@@ -70,7 +70,7 @@ export function hasSteps({configure, diskBytes, expected = [], start}: Finish): 
   return configure !== undefined || diskBytes !== undefined || expected.length > 0 || start
 }
 
-/** Attempts of a change that is refused if the configuration was modified since it was read. */
+/** Maximum attempts for a change that the server refuses because the configuration was modified concurrently. */
 const MAX_ATTEMPTS = 3
 
 /** Called with the progress of the operation. */
@@ -93,7 +93,7 @@ export class GuestFinishService extends Service {
     const warnings: string[] = []
     let at: FinishStep['step'] = 'configure'
     const leave = finish.removeOnFailure
-      ? waitOptions.onCritical?.(`${guestLabel(guest)} is left on ${guest.node}. To remove it: ${removal(guest)}`)
+      ? waitOptions.onCritical?.(`${guestLabel(guest)} remains on ${guest.node}. To remove it: ${removal(guest)}`)
       : undefined
     const reporter: Reporter = {
       begin: (step) => {
@@ -196,7 +196,7 @@ export class GuestFinishService extends Service {
       const removed = await this.guests.config(guest).andThen((config) => {
         const origin = readOrigin(config['description'], guest.vmid)
         if (origin?.unfinished === undefined) return okAsync(undefined)
-        // A guest that was rebuilt from an export keeps its exact notes, unless a set of files has to recognize it.
+        // A guest rebuilt from an export gets its exact notes back, unless it needs the marker of its file set.
         const description =
           origin.unfinished.isBlank === true && origin.set === undefined
             ? withoutOrigin(config['description'])
@@ -205,7 +205,8 @@ export class GuestFinishService extends Service {
         return this.devices.change(guest, what, {...notes, ...digestOf(config)}, {inTask: false})
       })
       if (removed.isOk()) return ok(undefined)
-      // The guest is complete, so a role that is enough for all requested steps must not make the command fail.
+      // The guest is complete. A role that allows all requested steps must not fail the command just because it cannot
+      // remove the marker.
       if (removed.error.kind === 'permission') {
         warn('the guest is complete, but stays marked as unfinished: grant VM.Audit and VM.Config.Options on it')
         return ok(undefined)
@@ -277,7 +278,7 @@ export class GuestFinishService extends Service {
     return ok(met.value.status)
   }
 
-  /** Runs a step. It can be repeated if the reply was lost or the guest was locked, because each step only sets a state. */
+  /** Runs a step, and retries it if the response was lost or the guest was locked. Every step is idempotent. */
   private async follow(
     send: () => ResultAsync<string | undefined, Failure>,
     what: string,
@@ -334,7 +335,7 @@ export class GuestFinishService extends Service {
     return {
       ...cause,
       kind: kindOr('rollback-failed'),
-      message: `${label} is left on ${guest.node}: the step "${at}" failed (${cause.message}), and so did the removal (${removed.error.message})`,
+      message: `${label} remains on ${guest.node}: the step "${at}" failed (${cause.message}), and so did the removal (${removed.error.message})`,
       hint: `Remove it with: ${removal(guest)}`,
       details,
     }
@@ -353,8 +354,7 @@ export class GuestFinishService extends Service {
         : undefined
     const status = await this.guests.status(guest)
     if (status.isErr() && isGuestNotThere(status.error)) return ok(undefined)
-    // Proxmox VE itself removes the guest of a failed creation. So another client may have taken the VMID, and this can be its
-    // guest.
+    // Proxmox VE removes the guest of a failed creation itself, so the VMID may now belong to another client's guest.
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
     if (!isOurs) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)
     if (status.isOk() && status.value !== 'stopped') {

@@ -16,7 +16,7 @@ export class VmidPicker extends Service {
   /** VMIDs that were already chosen in this run, so that guests created at the same time do not get the same one. */
   readonly #given = new Set<number>()
 
-  /** Excludes VMIDs from the choice, because they are meant for other guests. */
+  /** Reserves VMIDs for other guests of this run, so that they are not picked. */
   reserve(vmids: readonly number[]): void {
     for (const vmid of vmids) this.give(vmid)
   }
@@ -91,7 +91,7 @@ export class VmidPicker extends Service {
     return vmid
   }
 
-  /** Waits after another client has taken the VMID; longer each time. */
+  /** Backs off after another client took the VMID. The pause grows with each attempt. */
   pause(times: number, {signal}: WaitOptions): Promise<void> {
     return this.clock.sleep(this.clock.random() * Math.min(2000, 50 * 2 ** times), signal)
   }

@@ -43,11 +43,11 @@ export class ImageService extends Service {
     if (there === undefined || image.checksum !== undefined) return ok(file)
     const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
     if (size === undefined || there.sizeBytes === undefined)
-      return ok({...file, warning: `${volume} is used without a comparison with ${image.url}`})
+      return ok({...file, warning: `${volume} is used without checking that it matches ${image.url}`})
     if (size === there.sizeBytes) return ok(file)
     return fail(
       'already-exists',
-      `${volume} is another file than ${image.url}: ${formatSize(there.sizeBytes)} instead of ${formatSize(size)}`,
+      `${volume} differs from ${image.url}: ${formatSize(there.sizeBytes)} instead of ${formatSize(size)}`,
       {
         hint: `Add --checksum, which gives the file its own name, or use the existing file with --image ${volume}`,
         details: {volume, sizeBytes: there.sizeBytes, urlSizeBytes: size},
@@ -72,8 +72,8 @@ export class ImageService extends Service {
 }
 
 /**
- * The storage on a node for downloaded images: the requested one, or the only suitable one.
- * @returns `refused` if there is none; `usage` if there are several
+ * Chooses the storage on a node for downloaded images: the requested one, or the only suitable one.
+ * Fails with `refused` if none is suitable, and `usage` if several are.
  */
 export function importStorage(
   node: string,
@@ -96,8 +96,8 @@ export function importStorage(
       {
         hint:
           names.length > 0
-            ? `These do: ${names.join(', ')}`
-            : 'Give a directory storage the content "import": Datacenter, Storage, Edit',
+            ? `Suitable storages: ${names.join(', ')}`
+            : 'Enable the content type "import" for a directory storage: Datacenter, Storage, Edit',
         details: {node},
       },
     )

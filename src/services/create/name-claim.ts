@@ -7,7 +7,7 @@ import {lasting, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {GuestFinishService, type FreshGuest} from './finish.js'
 
-/** Lets new guests give way to others that got the same name at the same time. */
+/** Resolves name conflicts between guests that are created at the same time. */
 export class NameClaim extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
   private readonly finisher = this.pve.service(GuestFinishService)

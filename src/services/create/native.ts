@@ -7,7 +7,7 @@ import {guestCommand, type NativeLine} from '../../domain/guest/native-command.j
 import {Secret} from '../../domain/text/secret.js'
 
 /**
- * The equivalent `qm` or `pct` command line. It reads secrets from shell variables, which lines before it prompt for.
+ * Builds the equivalent `qm` or `pct` command. Secrets come from shell variables, which the preceding lines prompt for.
  * @param operands arguments before the options: the VMID, and for `pct create` the file
  */
 export function nativeOptions(
@@ -39,7 +39,10 @@ export interface RootQuestion {
   readonly line: (forbidden: readonly string[]) => string
 }
 
-/** Refuses options that only root@pam himself may set, with a command that sets them on the node. */
+/**
+ * Fails with `permission` if an option requires root@pam with a password and the login is anything else. The hint has a
+ * command that sets the option on the node.
+ */
 export function checkRootOnly(
   rootOnly: readonly {readonly key: string; readonly why: string}[],
   {line, node, rootLogin}: RootQuestion,
@@ -49,7 +52,7 @@ export function checkRootOnly(
   const native = line(keys)
   const what = rootOnly.map(({key, why}) => `${key} (${why})`).join(' and ')
   return fail('permission', `only root@pam with a password can set ${what}`, {
-    hint: `Leave it out and run this on ${node}: ${native}; or log in as root@pam: homelab auth login URL --user root@pam`,
+    hint: `Omit the option and run this on ${node}: ${native}; or log in as root@pam: homelab auth login URL --user root@pam`,
     details: {node, rootOnly: keys, native},
   })
 }

@@ -46,7 +46,7 @@ export class ContainerNewMaker extends Service implements GuestMaker<ContainerCr
     const {fetch, name, node, source} = request
     if (source.kind === 'appliance' && source.linked === true) {
       return failAsync('usage', `--linked needs a template, and "${source.name}" is not one`, {
-        hint: 'Leave it out, or see: homelab proxmox template list',
+        hint: 'Omit --linked, or choose a template: homelab proxmox template list',
         details: {field: 'linked'},
       })
     }
@@ -56,7 +56,10 @@ export class ContainerNewMaker extends Service implements GuestMaker<ContainerCr
       .map((found) => new PreparedContainers(request, found, this.pve))
   }
 
-  /** The first request contains all settings, so only the start can be left. */
+  /**
+   * Returns the steps that finish an interrupted creation. The first request contains all settings, so only the start
+   * can remain.
+   */
   resume(_request: ContainerCreateRequest, {guest, mark}: UnfinishedGuest): Result<SetupSteps, Failure> {
     return mark.template.length === 0 ? ok({}) : err(otherSource(guest, mark))
   }
@@ -160,7 +163,10 @@ class PreparedContainers implements PreparedGuests {
     }))
   }
 
-  /** The storages that the container would use on a node, or why it cannot run there. A storage that still has to be chosen is not a reason. */
+  /**
+   * The storages that the container would use on a node, or why it cannot run there. A storage that is not chosen yet
+   * does not exclude the node.
+   */
   private needsOn(node: string, resources: ClusterResources): string | readonly StorageNeed[] {
     const volume = volumeOn(this.found, node)
     if (volume.isErr()) return volume.error
@@ -188,7 +194,9 @@ class PreparedContainers implements PreparedGuests {
 function volumeOn(found: FoundSource, node: string): Result<string, string> {
   const there = found.volumeOn(node)
   if (there !== undefined) return ok(there)
-  return found.fetchTo?.(node).map(({volume}) => volume) ?? err('the container template is not on a storage there')
+  return (
+    found.fetchTo?.(node).map(({volume}) => volume) ?? err('the container template is not on a storage of this node')
+  )
 }
 
 function reportSource(source: ContainerSource, volume: string): GuestSource {

@@ -112,7 +112,7 @@ export class VmNewMaker extends Service implements GuestMaker<VmCreateRequest> {
       sizes.set(volume, found.value.sizeBytes ?? 0)
       const owner = ownerNode(volume, resources)
       for (const {node} of resources.nodes) {
-        if (!found.value.nodes.has(node)) refused.set(node, `${volume} is not there`)
+        if (!found.value.nodes.has(node)) refused.set(node, `${volume} is not available on this node`)
         else if (owner !== undefined && owner !== node) refused.set(node, `${volume} belongs to a guest on ${owner}`)
       }
     }
@@ -247,7 +247,8 @@ class PreparedNewVms implements PreparedGuests {
       if (!file.present) steps.push({step: 'download', ...(fetched.value !== undefined && {task: fetched.value})})
     }
 
-    // No steps follow without waiting, and a template that fails is removed.
+    // No marker is needed with `--no-wait`, which has no further steps, or for a template, which is removed if it
+    // fails.
     const isMarked = hasSteps(finish) && options.detach !== true && this.request.becomesTemplate !== true
     const {handover} = this.request
     const unfinished = isMarked || handover !== undefined ? {template: [], devices: finish.expected ?? []} : undefined
@@ -262,7 +263,7 @@ class PreparedNewVms implements PreparedGuests {
     }))
   }
 
-  /** The requested hardware. If Windows is installed and has no drivers, the newest ISO image with drivers on the node is added. */
+  /** The requested hardware. A Windows installation without a driver ISO gets the newest one on the node. */
   private async hardwareOn(node: string, resources: ClusterResources): Promise<VmHardware> {
     const {hardware, source} = this.request
     if (source.kind !== 'iso' || !lacksDrivers(hardware)) return hardware
@@ -272,7 +273,10 @@ class PreparedNewVms implements PreparedGuests {
     return {...hardware, ...defined({drivers})}
   }
 
-  /** The storages that the VM would use on a node, or why it cannot run there. A storage that still has to be chosen is not a reason. */
+  /**
+   * The storages that the VM would use on a node, or why it cannot run there. A storage that is not chosen yet does not
+   * exclude the node.
+   */
   private needsOn(node: string, resources: ClusterResources): string | readonly StorageNeed[] {
     const {hardware, layers, source} = this.request
     const storage = this.storageOn(node, resources)

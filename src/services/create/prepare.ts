@@ -59,10 +59,7 @@ export interface PreparedGuest {
   readonly keepsMark: boolean
 }
 
-/**
- * Finds everything that the server would refuse later, and sends only GET requests: names, VMIDs, source, devices, options, and
- * space for all guests.
- */
+/** Validates a creation with GET requests only: names, VMIDs, source, devices, options, and space for all guests. */
 export class GuestPreparation<R extends GuestCreateRequest> extends Service {
   private readonly taken = this.pve.service(TakenCheck)
   private readonly options = this.pve.service(OptionCheck)
@@ -154,7 +151,10 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
     return ok(undefined)
   }
 
-  /** Checks the options of the first guest. Those of a batch only differ in their names, which were already checked. */
+  /**
+   * Checks the options of the first guest. The guests of a batch differ only in their names, which were already
+   * checked.
+   */
   private checkOptions({fieldOf}: R, [guest]: readonly PlacedGuest[]): ResultAsync<void, Failure> {
     const {parameters = {}, source} = guest ?? {}
     const planned = {type: this.creation.type, existing: source?.kind === 'template', options: parameters}
@@ -228,7 +228,7 @@ function checkTogether(orders: readonly NamedBatch<GuestCreateRequest>[]): Resul
     const twice = values.find((value, index) => values.indexOf(value) !== index)
     if (twice !== undefined) {
       return fail('already-exists', `two of the guests would have the ${field === 'vmid' ? 'VMID' : field} ${twice}`, {
-        hint: 'Use a different one for each guest',
+        hint: 'Use a different value for each guest',
         details: {field, value: twice},
       })
     }
@@ -273,7 +273,7 @@ async function placeAll(
       return err(
         index === 0
           ? placed.error
-          : {...placed.error, message: `there is only room for ${index} of ${names.length}: ${message}`},
+          : {...placed.error, message: `only ${index} of ${names.length} guests can be placed: ${message}`},
       )
     }
 

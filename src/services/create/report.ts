@@ -47,8 +47,8 @@ interface GuestFacts extends GuestOnNode {
 }
 
 /**
- * The JSON output of `vm create` and `lxc create`. Without waiting, it has `upid` instead of `status` and `task`. Released fields
- * keep their meaning.
+ * The JSON output of `vm create` and `lxc create`. With `--no-wait`, it has `upid` instead of `status` and `task`. Do
+ * not change the meaning of released fields.
  */
 export interface CreatedGuest extends GuestFacts {
   readonly changed: true

@@ -23,7 +23,7 @@ export interface GuestCreateRequest {
   readonly layers: CreationLayers
   /** Maximum memory usage, see `PlacementPolicy`; undefined: the default. */
   readonly memoryCeiling?: number
-  /** Allow more space on thin storages than they have. */
+  /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
   readonly password?: Secret
   readonly start: boolean
@@ -41,7 +41,7 @@ export interface GuestCreateRequest {
   readonly rootLogin: boolean
 }
 
-/** What the mark of a guest records for a caller that completes the guest itself. */
+/** The data to store in the guest's marker when the caller finishes the guest itself. */
 export type Handover = Pick<Origin, 'set'>
 
 /** A request, and how many guests to create. Without a count, a single guest gets the name unchanged. */

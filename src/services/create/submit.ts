@@ -24,7 +24,7 @@ import type {Handover} from './request.js'
  * 25 clients about five attempts are enough.
  */
 const MAX_RACES = 40
-/** How often to retry while another clone locks the container, in ms. */
+/** Retry interval in ms while another clone locks the container. */
 const BUSY_POLL_MS = 1000
 
 interface NewGuestOptions {
@@ -56,9 +56,12 @@ export interface Submission extends NewGuestOptions {
   /** Describes the operation for messages: `creation of web (VM 104)`. */
   describe(vmid: number): string
   send(vmid: number): ResultAsync<string, Failure>
-  /** The task to look for if the answer is lost. */
+  /** The task to search for if the response is lost. */
   task(vmid: number): ExpectedTask
-  /** Checks whether a guest is ours, if its task was found after a lost reply. It could belong to another client with the same VMID. */
+  /**
+   * Checks that a guest is ours after its task was found following a lost response. Another client could have used the
+   * same VMID.
+   */
   isOurs?(vmid: number): ResultAsync<boolean, Failure>
   readonly leavesRemains?: true
   /** The container to clone, which is locked while another clone of it is running. */
@@ -169,7 +172,7 @@ export class NewGuestService extends Service {
         isAnswered = true
         return upid
       })
-    // A VMID can be taken only once, so a second request does no harm.
+    // A VMID can be taken only once, so repeating the request is harmless.
     const sent = await startTask(this.pve, guest.task(vmid), send, options)
     if (sent.isErr()) return err(about(sent.error))
     const upid = sent.value

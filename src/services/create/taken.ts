@@ -76,7 +76,7 @@ export class TakenCheck extends Service {
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)
         return fail('conflict', `${guestLabel(guest)} already has the address ${shared}`, {
-          hint: 'Choose another one, or add --allow-duplicate',
+          hint: 'Choose another address, or add --allow-duplicate',
           details: {reason: 'address-taken', address: shared, vmid: guest.vmid, node: guest.node},
         })
       },

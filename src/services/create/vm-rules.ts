@@ -37,7 +37,7 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
   checkRelease({cloudInit}: VmCreateRequest): ResultAsync<void, Failure> {
     return cloudInit.upgrade === undefined
       ? okAsync(undefined)
-      : this.pve.service(ReleaseGate).require('--upgrade', '8.0', 'Leave it out, or use a file with --cicustom')
+      : this.pve.service(ReleaseGate).require('--upgrade', '8.0', 'Omit the option, or use a file with --cicustom')
   }
 
   addresses({cloudInit, hardware}: VmCreateRequest): string[] {
@@ -75,7 +75,7 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
       if (hopeless === undefined) return ok(undefined)
       const message = `--wait-for ${hopeless.text} needs the guest agent`
       return fail('usage', message, {
-        hint: 'Add --agent if it is installed on the disk, or use another condition',
+        hint: 'Add --agent if the guest agent is installed on the disk, or use another condition',
         details: {field: 'wait-for', value: hopeless.text},
       })
     })

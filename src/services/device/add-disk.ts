@@ -118,12 +118,12 @@ export class DiskPlaceService extends Service {
     return this.releases
       .require('importing a volume as a disk', '7.2', 'On the node: qm importdisk')
       .andThen(() =>
-        /:import\//.test(from) ? this.releases.require('a storage with files to import', '8.2') : okAsync(undefined),
+        /:import\//.test(from) ? this.releases.require('a storage for import files', '8.2') : okAsync(undefined),
       )
       .andThen(() =>
         workingStorage === undefined
           ? okAsync(undefined)
-          : this.releases.require('--working-storage', '8.4', 'Leave it out, or import to a storage of files'),
+          : this.releases.require('--working-storage', '8.4', 'Omit the option, or import to a file-based storage'),
       )
   }
 

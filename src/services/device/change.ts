@@ -106,7 +106,7 @@ export class DeviceChanges extends Service {
     return this.devices.change(guest, what, {...values, ...defined({digest: settings.digest})})
   }
 
-  /** Reads the configuration of a guest, even if that was migrated. */
+  /** Reads the configuration of a guest, and follows the guest if it was migrated. */
   read(guest: Guest): ResultAsync<DeviceTarget, Failure> {
     return following(this.cluster, guest, (now) =>
       this.devices.settings(now).map((settings) => ({guest: now, settings})),
@@ -194,7 +194,10 @@ function deviceIn({guest, settings}: DeviceTarget, key: string): DeviceFacts {
   return {...defined({disk, nic}), ...(isPending && {restartNeeded: true as const})}
 }
 
-/** Refuses a change if the guest is locked or protected, because the server would. */
+/**
+ * Refuses a change that the server would reject. Fails with `locked` if the guest is locked, and with `protected` if
+ * `protection` is set and the guest is protected.
+ */
 export function checkUnlocked(
   {guest, settings}: DeviceTarget,
   what: string,

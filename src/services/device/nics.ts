@@ -47,7 +47,7 @@ export class NicService extends Service {
     )
   }
 
-  /** Changes some options of a NIC, and keeps all others, above all its MAC address. */
+  /** Changes some options of a NIC and keeps the rest, in particular its MAC address. */
   set(type: GuestType, nameOrId: string, key: string, changes: NicChanges): ResultAsync<DevicePlan, Failure> {
     return this.changes.plan(type, nameOrId, (target) => {
       const {guest, settings} = target
@@ -108,7 +108,7 @@ export class NicService extends Service {
         if (bridges.length === 0 || bridges.includes(bridge)) return ok(undefined)
         const near = closest(bridge, bridges)
         return fail('not-found', `bridge "${bridge}" not found on node ${node}, or not visible to this user`, {
-          hint: `${near === undefined ? '' : `Did you mean "${near}"? `}There are: ${bridges.sort().join(', ')}`,
+          hint: `${near === undefined ? '' : `Did you mean "${near}"? `}Available bridges: ${bridges.sort().join(', ')}`,
           details: {reason: 'bridge-unknown', bridge, node, bridges},
         })
       })
@@ -131,7 +131,7 @@ function completed({guest, settings}: DeviceTarget, spec: NetSpec): Result<NetSp
   const rival = nics.find((nic) => nic.interface === name || nic.next?.interface === name)
   if (rival !== undefined) {
     return fail('already-exists', `${rival.key} of ${guestLabel(guest)} is already named ${name}`, {
-      hint: `Choose another name, or leave it out to use ${freeInterface(settings)}`,
+      hint: `Choose another name, or omit it to use ${freeInterface(settings)}`,
       details: {nic: rival.key, interface: name},
     })
   }

@@ -11,7 +11,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {NicService} from './nics.js'
 
-/** A disabled firewall, without which a rule has no effect. */
+/** A disabled firewall that would make the rule ineffective. */
 export interface FirewallGap {
   readonly missing: 'cluster' | 'guest' | 'nic'
   readonly message: string
@@ -84,8 +84,7 @@ export class OpenPortService extends Service {
       makePlan<OpenPort, OpenPort>({
         preview: result(gaps.value.map(({gap}) => gap)),
         changes: !isThere || steps.length > 0,
-        // Without a firewall, all connections to the guest are allowed; with it, only those that a rule allows. So enabling it
-        // needs a confirmation.
+        // Enabling a firewall blocks every connection that no rule allows, so it needs confirmation.
         destructive: steps.length > 0,
         apply: (options) =>
           // The rule is created first, so that enabling the firewall does not block the port.

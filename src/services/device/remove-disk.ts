@@ -173,7 +173,7 @@ function checkPair(from: DeviceTarget, to: DeviceTarget, what: string): Result<v
       'refused',
       `Cannot ${what}: ${guestLabel(giver)} is on ${giver.node} and ${guestLabel(receiver)} on ${receiver.node}; both must be on the same node`,
       {
-        hint: `Migrate one of them to the other's node first`,
+        hint: `Migrate one of the guests to the other's node first`,
         details: {reason: 'other-node', node: giver.node, otherNode: receiver.node},
       },
     )

@@ -152,7 +152,7 @@ export const CHECKS = {
 
   smart: (facts) => {
     const disks = facts.pve.repository(PhysicalDiskRepository)
-    // The node reads the values of all disks, which may have to spin up first.
+    // The node reads the SMART values of all disks, which may have to spin up first.
     return facts
       .ofNodes((node) => disks.list(node), 3)
       .andThen((nodes) => {
@@ -173,7 +173,7 @@ export const CHECKS = {
 
   services: (facts) => {
     const info = facts.pve.repository(NodeInfoRepository)
-    // systemd takes up to 14 seconds for this on a busy node.
+    // Listing the systemd services takes up to 14 seconds on a busy node.
     const services = facts.ofNodes((node) => info.services(node).map((found) => ({node, services: found})), 2)
     return ResultAsync.combine([services, facts.resources()] as const).map(([answers, {nodes}]) =>
       judged('services', answers, (known) => serviceFindings(known, nodes.length === 1)),

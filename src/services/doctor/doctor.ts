@@ -6,7 +6,7 @@ import {Facts, type DoctorSettings} from './facts.js'
 
 export const CHECK_NAMES = Object.keys(CHECKS) as CheckName[]
 
-/** Looks for problems of a cluster; changes nothing. */
+/** Checks a cluster for problems, without changing anything. */
 export class DoctorService {
   private readonly facts: Facts
 
@@ -17,7 +17,7 @@ export class DoctorService {
     this.facts = new Facts(pve, settings)
   }
 
-  /** Runs the checks at the same time. Without a connection, that is the only finding. */
+  /** Runs the checks in parallel. If the cluster is unreachable, that is the only finding. */
   async examine(names: readonly CheckName[]): Promise<Finding[]> {
     const connected = await this.facts.within(this.pve.repository(AccessRepository).version())
     if (connected.isErr()) {

@@ -18,7 +18,7 @@ import {Inventory} from '../lookup/inventory.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 
-/** Number of requests at the same time for one fact (docs/proxmox/api.md, "Load"). */
+/** Maximum number of parallel requests per fact (docs/proxmox/api.md, "Load"). */
 const PARALLEL = 8
 /** After this number of consecutive timeouts, no further requests are sent for a fact. */
 const MAX_TIMEOUTS = 2 * PARALLEL
@@ -31,11 +31,11 @@ export interface DoctorSettings {
   /** The user or API token: `root@pam`, `automation@pve!homelab`. */
   readonly login: string
   readonly ssh?: SshSettings
-  /** True for guests whose backups are watched elsewhere. */
+  /** True for guests whose backups are monitored elsewhere. */
   isCovered?(guest: Guest): boolean
 }
 
-/** The data that the checks need. Each part is read only once, when a check first needs it. */
+/** The data that the checks need. Each fact is read once, when a check first needs it. */
 export class Facts {
   readonly #read = new Map<string, ResultAsync<unknown, Failure>>()
 
@@ -154,8 +154,8 @@ export class Facts {
   }
 
   /**
-   * Sends a request for each target, however many there are. A failure does not stop the others. Only if the server has stopped
-   * answering, the remaining targets fail with `timeout` without a request.
+   * Sends one request per target; a failure does not stop the others. If the server stops responding, the remaining
+   * targets fail with `timeout` without a request.
    */
   ofEach<I, T>(
     targets: readonly I[],
@@ -183,8 +183,8 @@ export class Facts {
   }
 
   /**
-   * Checks the daemon that handles most requests. If it is busy, the node can still return its version immediately. A refusal
-   * counts as a response, too.
+   * Checks that the node's main API daemon responds; a refusal counts as a response. Reading the version is not enough,
+   * because that works even while the daemon is busy.
    */
   private reach(node: string): ResultAsync<unknown, Failure> {
     return this.within(this.pve.repository(GuestRepository).list(node, 'lxc')).orElse((failed) =>

@@ -69,7 +69,9 @@ export class NotificationService extends Service {
     })
   }
 
-  /** Removes the target if its matcher could not be created, because it would receive nothing, and prevent another attempt. */
+  /**
+   * Removes the target if its matcher could not be created. The target would receive nothing, and would block a retry.
+   */
   private undo(target: string, cause: Failure): ResultAsync<never, Failure> {
     return this.places
       .of(NOTIFICATION_TARGET, {})

@@ -97,8 +97,8 @@ export class PendingService extends Service {
 }
 
 function cutOff(node: string, upid: string): Failure {
-  return failure('outcome-unknown', `node ${node} does not answer since its network was changed`, {
-    hint: `On its own screen, correct /etc/network/interfaces and run: ifreload -a`,
+  return failure('outcome-unknown', `node ${node} has not responded since its network was changed`, {
+    hint: `On the node's local console, correct /etc/network/interfaces and run: ifreload -a`,
     upid,
     details: {node},
   })

@@ -65,7 +65,9 @@ export class FileArrivals extends Service {
     })
   }
 
-  /** Has a node download a file, and waits for it. Several guests of one command that need the same file share the download. */
+  /**
+   * Makes a node download a file, and waits for it. Guests of one command that need the same file share the download.
+   */
   download(download: Download, options: ApplyOptions): ResultAsync<ArrivedFile, Failure> {
     const {content, name, place} = download
     const key = `${place.shared ? '' : place.node} ${volumeId(content, place, name)}`
@@ -99,14 +101,14 @@ export class FileArrivals extends Service {
     const sent = await startTask(this.pve, {node: place.node, type: task.type, isOurs}, task.start, options)
     const arrived = sent.isErr() ? err(sent.error) : await this.finish(download, sent.value, options)
     if (arrived.isOk() || goesOn(arrived.error)) return arrived
-    // A node stores complete downloads only, so another client was faster.
+    // A node only stores complete downloads, so an existing file means that another client downloaded it first.
     const now = (await this.there(download)).unwrapOr(undefined)
     return now === undefined || checkSize(download, now).isErr()
       ? arrived
       : ok({...fileFrom(now, place), changed: false})
   }
 
-  /** A failed upload may leave a part of the file. */
+  /** Adds a cleanup hint to the failure if the upload left a partial file. */
   private async withRemains(arrival: Arrival, failed: Failure): Promise<Failure> {
     const now = goesOn(failed) ? undefined : (await this.there(arrival)).unwrapOr(undefined)
     const {before} = arrival
@@ -120,7 +122,7 @@ export class FileArrivals extends Service {
   }
 }
 
-/** A file with another size than expected is a failure, even if the task succeeded. */
+/** Fails if the stored file has an unexpected size, even if its task succeeded. */
 function checkSize(arrival: Arrival, there: Volume, upid?: string): Result<Volume, Failure> {
   const {place, sizeBytes} = arrival
   if (sizeBytes === undefined || there.sizeBytes === undefined || there.sizeBytes === sizeBytes) return ok(there)

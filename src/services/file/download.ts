@@ -43,7 +43,7 @@ export interface DownloadPreview {
 
 export interface DownloadedFile extends ArrivedFile {
   readonly from: string
-  /** `verified`: the server compared it. */
+  /** `verified` means that the server checked the checksum. */
   readonly checksum?: Checksum & {readonly verified: true}
 }
 
@@ -54,7 +54,7 @@ interface PlannedDownload extends Download {
   readonly checksum?: Checksum | undefined
 }
 
-/** Has nodes download files to their storages. */
+/** Downloads files to storages. The nodes fetch the files themselves. */
 export class FileDownloadService extends Service {
   private readonly downloads = this.pve.repository(DownloadRepository)
   private readonly templates = this.pve.repository(TemplateRepository)
@@ -78,7 +78,7 @@ export class FileDownloadService extends Service {
     const facts: Result<UrlFacts, Failure> = request.preview
       ? await this.downloads.facts(node, request.url, anyCertificate)
       : ok({})
-    // Without the privilege for that request, the file name in the URL is used.
+    // If the login may not query the URL's metadata, use the file name from the URL.
     if (facts.isErr() && facts.error.kind !== 'permission') return err(notPreviewed(facts.error))
     const {filename, sizeBytes} = facts.unwrapOr<UrlFacts>({})
     const found = downloadedName(content, filename ?? nameInUrl(url.value) ?? '')
@@ -181,7 +181,10 @@ export class FileDownloadService extends Service {
   }
 }
 
-/** Templates of the catalogue have their version in the name; other files are compared by size, and cannot be compared with a checksum. */
+/**
+ * True if an existing file matches the download. Catalogue templates have their version in the name. Other files are
+ * compared by size, and never match if a checksum is required.
+ */
 function isSame({checksum, from, sizeBytes, task}: PlannedDownload, there: Volume): boolean {
   if (task.type === 'download' && !/^https?:/i.test(from)) return true
   return checksum === undefined && sizeBytes !== undefined && there.sizeBytes === sizeBytes

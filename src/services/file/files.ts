@@ -40,7 +40,7 @@ const PARALLEL = 16
 
 /** A guest with a file in a drive, now or after its next start. */
 export interface FileUser extends GuestOnNode {
-  /** `ide2` */
+  /** The drive's key, e.g. `ide2`. */
   readonly key: string
 }
 
@@ -132,7 +132,7 @@ export class VolumeFileService extends Service {
     return (await this.use(content, file)).map(({users}) => ({...shown, usedBy: users}))
   }
 
-  /** The VMs with the file in a drive. Containers do not need their template any more. */
+  /** Finds the VMs that have the file in a drive. Containers do not need their template after creation. */
   async use(content: FileContent, file: VolumeFile): Promise<Result<FileUse, Failure>> {
     if (content === 'vztmpl') return ok({users: [], unknown: []})
     const {cluster, devices, limit} = this
@@ -179,7 +179,7 @@ export class VolumeFileService extends Service {
     })
   }
 
-  /** Deletes a file and checks that it is gone: the task succeeds either way. */
+  /** Deletes a file and checks that it is gone, because the task reports success either way. */
   async delete(content: FileContent, file: VolumeFile, options: ApplyOptions): Promise<Result<DeletedFile, Failure>> {
     const {name, nodes, storage, volume} = file
     const [node = ''] = nodes

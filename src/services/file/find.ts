@@ -19,7 +19,7 @@ export class VolumeFinder extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
 
   /**
-   * The nodes that can use a volume. A storage that the user may not list counts as having it.
+   * The nodes that can use a volume. If the login may not list a storage, the volume is assumed to be on it.
    * @param node restricts the search to one node
    */
   async nodesWith(volume: string, resources: ClusterResources, node?: string): Promise<Result<FoundVolume, Failure>> {
@@ -57,7 +57,7 @@ export class VolumeFinder extends Service {
   }
 }
 
-/** The archive of a disk: `local:import/appliance.ova/disk-1.vmdk`. */
+/** Returns the archive that contains a disk such as `local:import/appliance.ova/disk-1.vmdk`. */
 function outer(volume: string): string {
   return volume.replace(/^([^:]+:import\/[^/]+\.ova)\/.*$/, '$1')
 }

@@ -6,13 +6,16 @@ import {failure, type Failure} from '../../domain/failure.js'
 /** A source that is hashed while it is read. */
 export interface HashedSource {
   readonly source: ByteSource
-  /** Available after the last piece. */
+  /** Returns the checksum, once the last chunk has been read. */
   digest(): Checksum | undefined
   /** Why reading failed. */
   failure(): Failure | undefined
 }
 
-/** Hashes a source while it is read. If the checksum is wrong, reading fails after the last piece, so that the upload is never complete. */
+/**
+ * Hashes a source while it is read. If the checksum is wrong, reading fails after the last chunk, so that the upload
+ * never completes.
+ */
 export function hashedSource(
   {pieces, repeatable = false, sizeBytes}: ByteSource,
   expected: Checksum | undefined,
@@ -69,7 +72,7 @@ export function unreadable(name: string, error: unknown): Failure {
 function otherSize(name: string, readBytes: number, sizeBytes: number): Failure {
   const size = readBytes > sizeBytes ? 'more than' : `only ${readBytes} instead of`
   return failure('refused', `${name} has ${size} ${sizeBytes} bytes; nothing was stored`, {
-    hint: 'The file may have changed. For data on stdin, correct --size or leave it out',
+    hint: 'The file may have changed. For data on stdin, correct or omit --size',
     details: {reason: 'source-size', sizeBytes, ...(readBytes < sizeBytes && {readBytes})},
   })
 }

@@ -19,7 +19,9 @@ export interface PlacementRequest {
 export type FilePlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'> & {readonly node: string}
 
 /**
- * The storage for a new file. If there are several, the user has to choose.
+ * Chooses the storage for a new file.
+ * Fails with `not-found` for an unknown node or storage, `node-offline`, `refused` if no suitable storage is active,
+ * and `usage` if the user must choose between several.
  * @param near the preferred nodes of a shared storage, the best first
  */
 export function choosePlace(
@@ -48,7 +50,7 @@ export function namedStorage({storage}: PlacementRequest): 'all' | readonly stri
   return storage === undefined ? 'all' : [storage]
 }
 
-/** The available storages for such files, with an entry for each node. */
+/** The available storages for a content type, with one entry per node. */
 export function placesOf(
   content: FileContent,
   resources: ClusterResources,
@@ -72,7 +74,7 @@ export interface UnseenPlace {
   readonly why: 'node-offline' | 'not-available'
 }
 
-/** Storages for such files that are missing in `placesOf`, unless another node can list them. */
+/** The storages for a content type that no node can list, and that `placesOf` therefore omits. */
 export function unseenPlaces(
   content: FileContent,
   resources: ClusterResources,
@@ -190,6 +192,10 @@ function onlineNodes({nodes}: ClusterResources): ReadonlySet<string> {
   return new Set(nodes.filter(({status}) => status === 'online').map(({node}) => node))
 }
 
+/**
+ * Fails with `not-supported` if the content type is `import` and the server is older than 8.4, or if reading the
+ * version fails.
+ */
 export function requireContent(releases: ReleaseGate, content: FileContent): ResultAsync<void, Failure> {
   return content === 'import'
     ? releases.require(
@@ -200,7 +206,11 @@ export function requireContent(releases: ReleaseGate, content: FileContent): Res
     : okAsync(undefined)
 }
 
+/**
+ * Fails with `not-supported` if the server is older than 9.1 and cannot pull OCI images, or if reading the version
+ * fails.
+ */
 export function requireOci(releases: ReleaseGate): ResultAsync<void, Failure> {
-  const instead = 'Use a template of the catalogue: homelab proxmox template available'
+  const instead = 'Use a template from the catalogue: homelab proxmox template available'
   return releases.require('a download from an OCI registry', '9.1', instead)
 }

@@ -43,13 +43,13 @@ export interface UploadPreview {
   readonly sizeBytes: number
   /** The node that receives the file first. */
   readonly receiver?: string
-  /** A file with the same name exists. */
+  /** True if the upload replaces a file with the same name. */
   readonly replaces: boolean
 }
 
 export interface UploadedFile extends ArrivedFile {
   readonly replaced: boolean
-  /** `verified`: the server compared it. */
+  /** `verified` means that the server checked the checksum. */
   readonly checksum?: Checksum & {readonly verified: boolean}
 }
 
@@ -88,7 +88,7 @@ export class FileUploadService extends Service {
     const entrances = await this.files.entrances()
     if (entrances.isErr()) return err(entrances.error)
     const {answering, reachable} = entrances.value
-    // Prefers nodes that can be reached directly: others get the file through a second node.
+    // Prefer nodes that are directly reachable. Any other node receives the file through a second node.
     const place = choosePlace(content, resources.value, request, [...(answering ? [answering] : []), ...reachable])
     if (place.isErr()) return err(place.error)
     const {node, storage} = place.value
@@ -117,7 +117,10 @@ export class FileUploadService extends Service {
     )
   }
 
-  /** Sends the file, and again if nothing of it arrived. After a failure nothing is stored, unless the message says otherwise. */
+  /**
+   * Sends the file, and retries if no data arrived. After a failure nothing is stored, unless the message says
+   * otherwise.
+   */
   private async send(upload: Upload, options: ApplyOptions): Promise<Result<UploadedFile, Failure>> {
     const sent = await this.sendOnce(upload, options)
     const isLost = sent.isErr() && sent.error.kind === 'outcome-unknown' && sent.error.upid === undefined
@@ -136,7 +139,7 @@ export class FileUploadService extends Service {
       {node, storage, content, name, source: hashed.source, through: receiver, ...defined({checksum})},
       {signal: options.signal, onSent: progressOf(upload, options, this.clock)},
     )
-    // The task has the whole timeout for itself.
+    // Restart the timeout, so that the upload time does not count against the task.
     const later = {...options, deadline: options.deadline + (this.clock.now() - sinceMs)}
     const found = sent.isErr() ? await this.recovered(upload, hashed.failure() ?? sent.error, sinceMs, later) : sent
     if (found.isErr()) return err(found.error)
@@ -181,7 +184,7 @@ export class FileUploadService extends Service {
     })
   }
 
-  /** The lines that name the target; waits for them while the task runs. */
+  /** Returns the log lines that name the target file. Waits for them while the task is running. */
   private async targetLines(log: readonly string[], task: TaskSummary, {signal}: ApplyOptions): Promise<string[]> {
     const upid = parseUpid(task.upid)
     let lines = log
@@ -195,7 +198,7 @@ export class FileUploadService extends Service {
     return lines.filter((line) => TARGET_LINE.test(line))
   }
 
-  /** Without the privilege the server refuses the file only after it was sent. */
+  /** Checks the upload privilege in advance, because the server checks it only after receiving the file. */
   private async forbidden({place}: Upload): Promise<Failure | undefined> {
     const path = `/storage/${place.storage}`
     const paths = await this.access.permissions(path)
@@ -208,7 +211,7 @@ export class FileUploadService extends Service {
     })
   }
 
-  /** The file needs its size on the storage, and before that on the node that receives it. */
+  /** Checks the free space on the storage, and on the receiving node, which buffers the file first. */
   private async tooBig({before, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
     const storage = await this.arrivals.room(place, sizeBytes - (before?.sizeBytes ?? 0))
     if (storage.isErr()) return storage.error
@@ -261,7 +264,7 @@ function progressOf({name, sizeBytes}: Upload, {onStep}: ApplyOptions, clock: Cl
   }
 }
 
-/** Never intended; a pipe whose first program failed looks like this. */
+/** The failure for an empty file, which usually means that the program feeding the pipe failed. */
 function isEmpty(name: string): Failure {
   return failure('refused', `${name} is empty`, {
     hint: 'Check the file, or the program whose output is piped to this command',

@@ -60,10 +60,10 @@ export class CloudInitService extends Service {
 
     return spec.upgrade === undefined
       ? okAsync(undefined)
-      : this.releases.require('--upgrade', '8.0', 'Leave it out: older releases always upgrade the packages')
+      : this.releases.require('--upgrade', '8.0', 'Omit the option: older releases always upgrade the packages')
   }
 
-  /** Plans the change of a VM's configuration. Parts of values that were not requested are kept. */
+  /** Plans a change of a VM's cloud-init settings. Fields of a value that the request does not name are kept. */
   plan(vm: Guest, spec: CloudInitSpec, password: Secret | undefined): ResultAsync<ConfigPlan, Failure> {
     return this.configs
       .read(vm)

@@ -46,7 +46,7 @@ export interface ConfigReading {
   readonly values: ConfigValues
   /** Digest of the configuration file, which changes with every modification. */
   readonly digest?: string
-  /** Homelab's mark in the notes, which must be kept if they change. */
+  /** The homelab marker in the guest's notes, which must survive a change of the notes. */
   readonly origin?: Origin
 }
 
@@ -229,7 +229,7 @@ export class ConfigService extends Service {
     return this.report(guest, {...done, task: task.value}, changes)
   }
 
-  /** Gives the guest its former name again if another one got the new name at the same time. */
+  /** Reverts a rename if another guest got the same name at the same time. */
   private async claimName({changes}: ConfigDelta, guest: Guest, signal?: AbortSignal): Promise<Result<void, Failure>> {
     const {type, vmid} = guest
     const key = nameKey(type)
@@ -248,7 +248,7 @@ export class ConfigService extends Service {
 
     return fail(
       'already-exists',
-      `${guestLabel(owner)} on ${owner.node} got this name at the same time; the other guest is ${guestLabel({...guest, name: now})}`,
+      `${guestLabel(owner)} on ${owner.node} got this name at the same time; the renamed guest is now ${guestLabel({...guest, name: now})}`,
       {hint: 'Choose another name, or add --allow-duplicate', details: {names: [name], vmids: [owner.vmid]}},
     )
   }
@@ -325,7 +325,7 @@ export class ConfigService extends Service {
     const noun = topicOf(guest.type)
     const what =
       meanwhile.length === 0
-        ? 'and may be changed back, or in its snapshots'
+        ? 'its snapshots changed, or a change was reverted'
         : meanwhile.map((difference) => sayDifference(difference)).join('; ')
     return failure(
       'digest-changed',
@@ -393,7 +393,7 @@ function sayDifference({key, before, after}: ConfigDifference): string {
     return rest.length > 0 || line.length > 60 ? `${line.slice(0, 60)}…` : line
   }
   if (before === undefined) return `${key}: ${after === undefined ? '' : short(after)} is new`
-  return after === undefined ? `${key} is gone` : `${key}: ${short(before)} -> ${short(after)}`
+  return after === undefined ? `${key} was removed` : `${key}: ${short(before)} -> ${short(after)}`
 }
 
 function secretInTheOpen(type: GuestType, key: string): Failure {

@@ -25,7 +25,7 @@ export interface GuestAddresses {
   /** The matching addresses, the most useful first. */
   readonly addresses: readonly GuestAddress[]
   readonly source: AddressSource
-  /** Why the guest itself could not report its addresses. Then they come from its configuration. */
+  /** Why the guest could not report its addresses. If set, the addresses come from its configuration. */
   readonly insteadOf?: Failure
 }
 

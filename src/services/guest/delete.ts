@@ -114,14 +114,14 @@ export class DeleteService extends Service {
     return report.map((task) => ({...changeOf(guest, 'deleted', true), task}))
   }
 
-  /** The failure if the VMID belongs to another guest now, because the user took long to confirm. */
+  /** Fails if the VMID was reused by another guest while the command waited for confirmation. */
   private async otherGuest(guest: Guest): Promise<Failure | undefined> {
     const {name, type, vmid} = guest
     const config = await following(this.cluster, guest, (there) => this.guests.config(there))
     const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
     if (name === undefined || now === undefined || now === name) return undefined
     return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
-      hint: `To delete it all the same: homelab proxmox ${topicOf(type)} delete ${vmid}`,
+      hint: `To delete it anyway: homelab proxmox ${topicOf(type)} delete ${vmid}`,
       details: {reason: 'other-guest', vmid, node: guest.node},
     })
   }

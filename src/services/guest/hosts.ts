@@ -53,7 +53,7 @@ interface Lookup {
   readonly remark?: string
 }
 
-/** The connection's limit. With more, a request would spend its time limit in the connection's queue. */
+/** Matches the connection's socket limit. Further requests would use up their timeout waiting in its queue. */
 const PARALLEL = 8
 
 /** Finds one address and user per guest, for Ansible and OpenSSH. */
@@ -152,7 +152,7 @@ export class HostService extends Service {
     return within(read(repository), timeoutMs).orTee(() => late.abort())
   }
 
-  /** Proxmox VE omits the guests that a login may not see, without an error. */
+  /** Fails if the login may not see all guests, because Proxmox VE would silently omit them. */
   private async hiddenGuests(): Promise<Failure | undefined> {
     const permissions = await this.access.permissions('/vms')
     if (permissions.isErr()) return permissions.error
@@ -173,7 +173,10 @@ function nodeOffline(node: string): Failure {
   })
 }
 
-/** A clone keeps the static address of its source, so a connection to one of them can reach the other. */
+/**
+ * Warns about hosts that share an address. A clone keeps the static address of its source, so a connection can reach
+ * the wrong guest.
+ */
 function sharedAddresses(hosts: readonly Host[]): string[] {
   const namesByAddress = new Map<string, string[]>()
   for (const {address, name} of hosts) namesByAddress.set(address, [...(namesByAddress.get(address) ?? []), name])

@@ -16,7 +16,7 @@ export function resumeInstead(guest: Guest, status: string): Failure {
   })
 }
 
-/** The same failure as for a refusal by the server. */
+/** The failure for a stopped guest, with the same kind and details as the server's own refusal. */
 export function notRunning(verb: string, guest: Guest): Failure {
   return failure('conflict', `Cannot ${verb} ${guestLabel(guest)}: it is not running`, {
     details: {reason: 'not-running', vmid: guest.vmid, node: guest.node},
@@ -37,8 +37,8 @@ export function duringShutdown(verb: string, guest: Guest, failed: Failure, shut
 }
 
 export function givenUp(guest: Guest, what: string, upid: string): Failure {
-  return failure('task-failed', `the HA manager gave up the ${what}: ${guestLabel(guest)} is in the state "error"`, {
-    hint: `Disable it, which clears the error, then try again: homelab proxmox ha set ${guest.vmid} --state disabled`,
+  return failure('task-failed', `the HA manager gave up on the ${what}: ${guestLabel(guest)} is in the state "error"`, {
+    hint: `Disable the HA resource to clear the error, then try again: homelab proxmox ha set ${guest.vmid} --state disabled`,
     upid,
     details: {reason: 'ha-error', vmid: guest.vmid, node: guest.node},
   })

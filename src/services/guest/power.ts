@@ -31,7 +31,7 @@ interface RunOptions extends PowerOptions {
 
 export interface PowerPreview {
   readonly status: string
-  /** False: the guest is already in that state. */
+  /** False if the guest is already in the requested state. */
   readonly changed: boolean
 }
 
@@ -100,7 +100,10 @@ export class PowerService extends Service {
     )
   }
 
-  /** A node reports containers of other nodes as stopped (docs/proxmox/cluster.md, "Guests on another node"). */
+  /**
+   * Plans the action again if the guest was migrated. A node reports containers on other nodes as stopped
+   * (docs/proxmox/cluster.md, "Guests on another node").
+   */
   private planElsewhere(
     verb: PowerVerb,
     guest: Guest,

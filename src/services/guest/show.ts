@@ -9,7 +9,7 @@ import {Service} from '../service.js'
 /** A guest with its configuration, and the digest of the configuration file. */
 export type ShownGuest = Guest & {readonly config: ConfigValues; readonly digest?: string}
 
-/** Shows one guest. Separate from `GuestService`, which every start of `vm list` loads, because reading configurations needs much code. */
+/** Shows one guest. It is separate from `GuestService` so that `vm list` does not load the configuration parser. */
 export class ShowGuestService extends Service {
   private readonly names = this.pve.service(GuestService)
 

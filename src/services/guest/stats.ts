@@ -7,7 +7,7 @@ import {NodeLimit} from '../operation/node-limit.js'
 import {following} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
-/** Older measurements are not used as the current data rates. */
+/** Measurements older than this are not reported as the current data rates. */
 const FRESH_MS = 5 * 60 * 1000
 
 type Rates = Pick<

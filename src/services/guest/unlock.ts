@@ -102,11 +102,11 @@ export class UnlockService extends Service {
 }
 
 function onTheNode(guest: Guest, lock: string, kind: 'not-supported' | 'permission', seesAll: boolean): Failure {
-  const tasks = seesAll ? 'No task runs' : 'No task of yours runs, those of others are not visible'
+  const tasks = seesAll ? 'No task is running' : 'None of your tasks is running (other tasks are not visible to you)'
   const who =
     kind === 'permission' ? 'only root@pam with a password can unlock it' : 'the API cannot unlock a container'
   return failure(kind, `${guestLabel(guest)} is locked (${lock}): ${lockMeaning(lock)}. ${tasks}, but ${who}`, {
-    hint: `To unlock it${seesAll ? '' : ' once no task runs'}, on node ${guest.node}: ${guestCommand(guest.type, 'unlock', [guest.vmid])}`,
+    hint: `To unlock it${seesAll ? '' : ' once no task is running'}, on node ${guest.node}: ${guestCommand(guest.type, 'unlock', [guest.vmid])}`,
     details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node},
   })
 }

@@ -21,7 +21,7 @@ export interface ProgramResult {
   readonly stdout: string
 }
 
-/** Failures for which a retry makes no sense. */
+/** Failures that a retry cannot fix. */
 export const FATAL: ReadonlySet<Failure['kind']> = new Set<Failure['kind']>([
   'authentication',
   'certificate-changed',
@@ -136,7 +136,7 @@ export class GuestChecks extends Service {
   }
 
   private limits({deadline, signal}: WaitOptions): ProbeLimits {
-    // The last check, at the deadline, gets some time, too.
+    // Give the last check a minimum timeout, even at the deadline.
     const left = Math.max(500, deadline - this.clock.now())
     return {timeoutMs: Math.min(PROBE_MS, left), ...(signal !== undefined && {signal})}
   }
@@ -156,7 +156,7 @@ function unseen(why: Failure): Failure | Verdict {
   return pending(reason === 'agent-not-answering' ? 'the guest agent does not answer' : why.message)
 }
 
-/** The agent could not start `cloud-init`, because it is not installed. Waiting for it makes no sense. */
+/** Ends the wait if `cloud-init` is not installed in the guest. */
 function cloudInitUnseen(why: Failure): Failure | Verdict {
   return why.details?.['reason'] === 'no-such-program'
     ? {state: 'impossible', seen: 'cloud-init is not installed in the guest'}

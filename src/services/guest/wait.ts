@@ -27,9 +27,9 @@ export interface WaitRequest {
   readonly conditions: readonly WaitCondition[]
   /** True if one of the conditions is enough. */
   readonly any: boolean
-  /** The addresses of the guest that count. */
+  /** Restricts which of the guest's addresses are used. */
   readonly addresses?: AddressFilter
-  /** True if this command has started the guest. If the guest stops again, waiting makes no sense. */
+  /** True if this command started the guest. The wait then fails if the guest stops again. */
   readonly startedByUs?: boolean
 }
 
@@ -164,7 +164,7 @@ export class WaitService extends Service {
     for (const condition of wait.request.conditions) {
       const seen =
         judgeState(condition, now.value, wait.request) ?? wait.held.get(condition) ?? (await look.judge(condition))
-      // Requests that Ctrl-C has aborted say nothing, so the previous state is kept.
+      // A request aborted by Ctrl-C says nothing about the guest, so keep the previous state.
       if (isStopped(wait)) return undefined
       if ('kind' in seen) return err(seen)
       verdicts.push(seen)
@@ -239,8 +239,8 @@ export class WaitService extends Service {
 }
 
 /**
- * Checks a condition with the guest's status. If this command has started the guest and it has stopped again, it will not run any
- * more, unless HA restarts it.
+ * Evaluates a condition against the guest's status. A guest that this command started and that has stopped again will
+ * stay stopped, unless HA restarts it.
  */
 function judgeState(condition: WaitCondition, now: GuestNow, {startedByUs}: WaitRequest): Verdict | undefined {
   const isOver = startedByUs === true && now.status === 'stopped' && now.lock === undefined && !now.haManaged
@@ -270,7 +270,7 @@ function missing(wait: Wait): string {
     .join(wait.request.any ? ' or ' : ', ')
 }
 
-/** Why waiting makes no sense; with `any`, only if none of the conditions can be met. */
+/** Why the wait can never succeed. With `any`, that is only the case if none of the conditions can be met. */
 function whyImpossible({conditions, any}: WaitRequest, verdicts: readonly Verdict[]): string | undefined {
   const impossible = verdicts.flatMap(({state, seen}, index) =>
     state === 'impossible' ? [`${conditions[index]?.text ?? ''}: ${seen}`] : [],

@@ -9,7 +9,7 @@ import {readAll, Readers} from '../resource/read.js'
 import {titleOf} from '../resource/report.js'
 import {isNested, KINDS} from '../resource/stages.js'
 
-/** What became of a write request. `unknown`: it may or may not have had an effect. `upid`: it started this task. */
+/** The outcome of a write request. `unknown`: it may or may not have had an effect. `upid`: it started this task. */
 export type WriteOutcome = 'done' | 'unknown' | {readonly upid: string}
 
 /** One resource or, without an ID, all resources of a kind. */
@@ -32,7 +32,7 @@ interface Watch extends Scope {
   readonly before: Promise<Snapshot>
   /** The result of `before`, once it is known. */
   snapshot?: Snapshot
-  /** Requests that are still under way. */
+  /** Number of write requests in flight. */
   writes: number
   /** The UPIDs of tasks that may still be changing the scope. */
   readonly tasks: Set<string>
@@ -188,9 +188,9 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
     const [old, current] = [earlier.get(id), later.get(id)]
     const resource = current ?? old ?? {kind: watch.kind.kind, id, identity: {}}
     const isKnown = {before: old !== undefined || before.covers(id), after: current !== undefined || after.covers(id)}
-    // A request to create something also fails if someone else has just created it.
+    // A create request also fails if another client has just created the resource, which is then not our change.
     const mayBeForeign = old === undefined && current !== undefined && !watch.isWritten
-    // The secrets that a resource is created with need no undo of their own.
+    // Secrets of a new resource need no undo, because the undo deletes the resource.
     const secrets = old === undefined || watch.id === undefined ? [] : [...watch.secrets]
     return defined({
       kind: resource.kind,
@@ -227,7 +227,7 @@ function combined(first: RecordedChange, second: RecordedChange): RecordedChange
 function isChange(change: RecordedChange): boolean {
   const {after, before, replacedData, secrets, state} = change
   if (state !== 'confirmed' || secrets !== undefined || replacedData === true) return true
-  // A nested resource comes and goes with its owner.
+  // A nested resource is created and deleted with its owner.
   if (before === undefined || after === undefined) return before !== after && !isNested(change)
   return changedKeys(before, after).length > 0
 }

@@ -25,7 +25,7 @@ export type OnConflict = 'fail' | 'overwrite' | 'skip'
 export interface Conflict {
   readonly resource: string
   readonly message: string
-  /** From the value that the command left to the present one. */
+  /** Differences between the value that the command left and the current one. */
   readonly differences?: readonly Difference[]
 }
 
@@ -34,7 +34,7 @@ interface Reversal {
   readonly change: RecordedChange
   readonly desired?: Desired
   readonly conflict?: Conflict
-  /** The parts that stay as they are. */
+  /** Descriptions of the changes that will not be reverted. */
   readonly skipped: readonly string[]
 }
 
@@ -69,7 +69,9 @@ export class HistoryUndoService extends Service {
   }
 }
 
-/** The firewall of a guest is deleted with the guest, or must stay with it. */
+/**
+ * True for the firewall of a guest that the command created. The firewall is deleted or kept together with the guest.
+ */
 function isPartOfCreation(change: RecordedChange, {changes}: HistoryRecord): boolean {
   return changes.some((owner) => {
     const nested =
@@ -110,7 +112,10 @@ function reversalOf(
   }).orElse((cause) => err(prefixed(`cannot read ${title}`, cause)))
 }
 
-/** Finds what is neither as the command left it nor as it was before. Without keys, the conflict concerns the whole resource. */
+/**
+ * Finds settings that match neither the state before the command nor the state after it. Without keys, the conflict
+ * concerns the entire resource.
+ */
 function conflictIn(
   {after, before, state, title}: RecordedChange,
   present: Resource | undefined,
@@ -157,7 +162,7 @@ function conflictFailure({id}: HistoryRecord, conflicts: readonly Conflict[]) {
   })
 }
 
-/** Adds the parts that stay to the reports of the engine. */
+/** Adds the skipped changes to the reports of `ApplyService`. */
 function withSkipped(reports: readonly ResourceReport[], reversals: readonly Reversal[]): ResourceReport[] {
   const all = new Map(reports.map((report) => [keyOf({kind: report.kind, id: report.id ?? ''}), report]))
   for (const {change, skipped} of reversals.filter((reversal) => reversal.skipped.length > 0)) {

@@ -102,7 +102,7 @@ function importCreation(maker: VmImportMaker): GuestCreation<CheckedImport> {
   }
 }
 
-/** The hints of `vm create` assume that the user has chosen the name and the addresses. */
+/** Replaces the hints of `vm create`, which assume that the user chose the name and the addresses. */
 function withImportHint(failed: Failure, {name, source, vm}: VmImportRequest): Failure {
   if (failed.details?.['reason'] === 'address-taken') {
     const hint = 'The VM may have been imported before. For a second copy with new MAC addresses, add --unique'

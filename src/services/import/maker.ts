@@ -26,7 +26,7 @@ import {ImportSourceService} from './sources.js'
 export interface CheckedImport extends GuestCreateRequest, PlannedImport {}
 
 const MIB = 2 ** 20
-/** The memory of a VM without that option, in MiB. */
+/** Memory of a VM that has no `memory` option, in MiB. */
 const DEFAULT_MEMORY = 512
 
 /** Creates VMs with the importer of Proxmox VE. */
@@ -54,7 +54,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       ...requirementsOf(request, guest.name),
       ...defined({node: request.node}),
       memoryBytes: memoryOf(request),
-      // A storage that the user still has to choose is no reason to exclude a node.
+      // A storage that the user has not chosen yet does not exclude a node.
       storagesOn: (node: string) =>
         storagesOn(node).match(
           ({needs}) => needs,
@@ -142,7 +142,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
     if (config.isErr()) return err(config.error)
     const isEsxi = request.source.kind === 'esxi'
     const planned = [
-      // The size in an OVF descriptor is only a claim, and can differ from that of the disk.
+      // The size in an OVF descriptor is not reliable, and can differ from the real disk size.
       ...request.devices.disks.map((disk) => ({...disk, minBytes: isEsxi ? (disk.sizeBytes ?? 0) : 0})),
       ...(request.vm.options['bios'] === 'ovmf' ? [{slot: 'efidisk0', storage: undefined, minBytes: 0}] : []),
     ]
@@ -189,7 +189,7 @@ function parametersOf(
   }
 }
 
-/** The MAC addresses of guests on offline nodes cannot be read. */
+/** Warns that MAC address conflicts cannot be checked for guests on offline nodes. */
 function uncheckedAddresses({devices}: CheckedImport, {guests, nodes}: ClusterResources): string[] {
   const offline = nodes.filter(({node, status}) => status !== 'online' && guests.some((guest) => guest.node === node))
   if (offline.length === 0 || !devices.nics.some(({spec}) => spec.has('macaddr'))) return []

@@ -46,7 +46,7 @@ export interface TransferPreview {
 
 export type TransferPlan = Plan<TransferPreview, TaskResult>
 
-/** Brings OVA files to a storage, because Proxmox VE can only read them there. */
+/** Copies OVA files to a storage, because Proxmox VE can only import them from there. */
 export class OvaTransferService extends Service {
   private readonly images = this.pve.service(ImageService)
 
@@ -87,7 +87,7 @@ export class OvaTransferService extends Service {
       : ok(nothingToDo(earlier.volume, storage.value.node))
   }
 
-  /** The size of the VM is still unknown, so this is the node with the most free memory that has the storages. */
+  /** Chooses the node with the most free memory that has the storages, because the size of the VM is not known yet. */
   private chooseNode(name: string, target: TransferTarget, resources: ClusterResources): Result<string, Failure> {
     const {imageStorage, node, storage} = target
     const storagesOn = (candidate: string): StorageNeed[] | string => {

@@ -193,13 +193,16 @@ export class BackupJobService extends Service {
 
   private gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
     const gates: ResultAsync<void, Failure>[] = []
-    if (fleecing !== undefined) gates.push(this.releases.require('fleecing', '8.2', 'Leave out --fleecing'))
+    if (fleecing !== undefined) gates.push(this.releases.require('fleecing', '8.2', 'Omit --fleecing'))
     if (notificationMode !== undefined)
       gates.push(this.releases.require('--notification-mode', '8.2', 'Use --mailto and --mail-notification instead'))
     return ResultAsync.combine(gates).map(() => undefined)
   }
 
-  /** The next runs of a schedule. It is parsed here for better error messages, and then by the server, because its clock decides. */
+  /**
+   * The next runs of a schedule. It is parsed locally for better error messages, then evaluated by the server, whose
+   * clock triggers the job.
+   */
   private runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
     if (schedule === undefined) return okAsync([])
     const event = parseCalendarEvent(schedule)
@@ -237,6 +240,7 @@ function savesOf({vmid, volumes}: IncludedGuest, guests: readonly Guest[]): JobD
   }
 }
 
+/** Finds a backup job by ID. Fails with `not-found` if there is none. */
 export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJob, Failure> {
   const job = jobs.find((candidate) => candidate.id === id)
   if (job !== undefined) return ok(job)
@@ -247,7 +251,7 @@ export function findJob(jobs: readonly BackupJob[], id: string): Result<BackupJo
   })
 }
 
-/** If the reply is lost, this is not yet a failure, because the list of jobs shows the result. */
+/** Ignores a lost response, because the caller checks the result in the list of jobs. */
 function accepted(sent: ResultAsync<void, Failure>): ResultAsync<void, Failure> {
   return sent.orElse((failed) => (failed.kind === 'outcome-unknown' ? ok(undefined) : err(failed)))
 }

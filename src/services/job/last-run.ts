@@ -27,7 +27,7 @@ export class JobLastRunService extends Service {
   private readonly tasks = this.pve.service(TaskListService)
   private readonly nodes = this.pve.repository(NodeRepository)
 
-  /** Without the last runs if the tasks cannot be read. */
+  /** Lists the jobs with their last runs, which are omitted if the tasks cannot be read. */
   list(): ResultAsync<ListedJob[], Failure> {
     return this.report().map(({jobs}) => jobs)
   }

@@ -20,7 +20,7 @@ export interface PlannedRun {
   /** Local time with the offset from UTC; absent if the nodes' time zone is unknown. */
   readonly localTime?: string
   readonly timeZone?: string
-  /** Absent if a schedule was tested. */
+  /** The job's ID; absent when testing a schedule. */
   readonly job?: string
   readonly schedule: string
   /** The nodes in this time zone; absent if all nodes are in one. */
@@ -37,7 +37,7 @@ export interface NextQuery {
   readonly count: number
 }
 
-/** The next runs of jobs. Each node runs its own part of a job, by its own clock. */
+/** Calculates the next runs of backup jobs. Each node backs up its own guests, in its own time zone. */
 export class JobNextService extends Service {
   private readonly jobs = this.pve.repository(JobRepository)
   private readonly nodes = this.pve.repository(NodeRepository)
@@ -83,7 +83,7 @@ export class JobNextService extends Service {
     return ok(runs.sort((a, b) => naturalOrder(a.at, b.at) || naturalOrder(a.job, b.job)).slice(0, count))
   }
 
-  /** Time zones by node; those without Sys.Audit are missing. */
+  /** Time zones by node. Nodes on which the login lacks Sys.Audit are omitted. */
   private async zones(nodes: readonly string[]): Promise<Map<string, string>> {
     const reported = await Promise.all(
       nodes.map(async (node) => [node, (await this.nodes.timeZone(node)).unwrapOr(undefined)] as const),

@@ -16,9 +16,13 @@ export interface JobRequest extends Omit<JobOptions, 'exclude' | 'vmids'> {
 }
 
 export const SCHEDULE_HINT =
-  'Write it like "02:00", "sat 03:00", "mon..fri 22:30", "*/6:00", "sun *-1..7 04:00" or "daily"; to test it: homelab proxmox job next --schedule TEXT'
+  'Use a schedule such as "02:00", "sat 03:00", "mon..fri 22:30", "*/6:00", "sun *-1..7 04:00" or "daily"; to test it: homelab proxmox job next --schedule TEXT'
 
-/** Replaces names of guests by VMIDs. */
+/**
+ * Converts a request to job options, with VMIDs instead of guest names.
+ * Fails with `not-found` or `ambiguous-name` for a guest. Fails with `usage` if guests are added to or removed from a
+ * job without a guest list, or if none would remain.
+ */
 export function optionsFrom(
   {guests, add, remove, exclude, unset: _unset, ...rest}: JobRequest,
   before: BackupJob | undefined,
@@ -86,6 +90,10 @@ export function afterwards(before: BackupJob | undefined, request: JobOptions, u
   }
 }
 
+/**
+ * Fails with `usage` unless the job has a schedule and selects its guests in exactly one way. A guest list cannot have
+ * exclusions.
+ */
 export function checkComplete({vmids, all, pool, exclude, schedule}: JobOptions): Result<void, Failure> {
   const ways = [vmids !== undefined, all === true, pool !== undefined].filter(Boolean).length
   const problem =

@@ -33,6 +33,9 @@ const PLANNING: ReadonlySet<string> = new Set([
   'vmid',
 ])
 
+/**
+ * Returns the guests and backup options for running a job now. Fails with `not-found` if the job includes no guests.
+ */
 export function jobRunPlan(job: BackupJob, guests: readonly Guest[]): Result<JobRunPlan, Failure> {
   const chosen = guestsOfJob(job, guests).sort(byVmid)
   const missing = (job.vmids ?? []).filter((vmid) => !guests.some((guest) => guest.vmid === vmid))
@@ -57,7 +60,7 @@ export function jobRunPlan(job: BackupJob, guests: readonly Guest[]): Result<Job
   })
 }
 
-/** Some releases split property strings in answers, but not in requests. */
+/** Converts an option back to a property string. Some releases return these as objects, but only accept strings. */
 function plain(value: unknown): unknown {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
     ? Object.entries(value)

@@ -6,8 +6,8 @@ import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 
 /**
- * Reads missing data directly from the nodes: guests and storages of a silent node, where possibly only `pvestatd` hangs, and
- * storages that seem to be unavailable because they are new.
+ * Reads missing data directly from the nodes: the guests and storages of a node whose `pvestatd` may be hanging, and
+ * new storages that the cluster still reports as unavailable.
  */
 export async function askNodes(
   connection: ConstructorParameters<typeof NodeRepository>[0],

@@ -7,7 +7,10 @@ import {isGuestNotThere} from '../../repositories/failure.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Inventory} from './inventory.js'
 
-/** The guest on its present node; `not-found` if it was deleted, even if a new guest on another node has its VMID. */
+/**
+ * Looks up a guest's current node. Fails with `not-found` if the guest was deleted, even if a new guest on another node
+ * has its VMID, or if an API request fails.
+ */
 export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, Failure> {
   const {name, type, vmid} = guest
   const find = ({guests}: ClusterResources) =>
@@ -24,8 +27,9 @@ export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, F
 }
 
 /**
- * Sends a request about a guest. If the guest was migrated since it was found, the request is repeated once on the new node. Only
- * for reads, and for requests that certainly do nothing on the wrong node.
+ * Sends a request about a guest, and repeats it once on the new node if the guest was migrated. Use it only for reads,
+ * and for requests that do nothing on the wrong node.
+ * Fails with the failure of `act`, or with `not-found` if the guest was deleted.
  */
 export function following<T>(
   cluster: Inventory,

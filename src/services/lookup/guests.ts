@@ -111,7 +111,10 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
   })
 }
 
-/** Finds one guest by name or VMID. If several guests have the name, this is a conflict; the first one is never used. */
+/**
+ * Finds one guest by name or VMID. Fails with `not-found` if no guest of this type matches, and with `ambiguous-name`
+ * if several do.
+ */
 export function resolveGuest(
   guests: readonly Guest[],
   type: GuestType | undefined,

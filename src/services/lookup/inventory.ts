@@ -74,7 +74,7 @@ export class Inventory extends ClusterRepository {
   }
 
   private completed(kind?: 'node' | 'storage' | 'vm', storages: NeededStorages = []): ResultAsync<Reported, Failure> {
-    // Without the nodes, it is not known which guests are on an offline one.
+    // The node list is needed to tell which guests are on an offline node.
     return super
       .resources(kind === 'vm' ? undefined : kind)
       .andThen((reported) => ResultAsync.fromSafePromise(this.complete(reported, kind, storages)))

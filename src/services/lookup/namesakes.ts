@@ -8,16 +8,16 @@ import {Service} from '../service.js'
 const PATIENCE_MS = 10_000
 
 /**
- * Detects names that several clients use at the same time. Names cannot be reserved, so all of them find the name free. Each
- * client checks again after its guest has the name, so that the last one sees the others.
+ * Detects guests that several clients give the same name at the same time. Names cannot be reserved, so each client
+ * checks again after naming its guest, and the last one sees the conflict.
  */
 export class Namesakes extends Service {
-  /** Returns the guest that keeps the name of this one; undefined if this one does. */
+  /** Returns the other guest that wins a name conflict; undefined if this guest can keep its name. */
   async owner(guest: Pick<Guest, 'name' | 'vmid'>, signal?: AbortSignal): Promise<Guest | undefined> {
     let other: Guest | undefined
     const look = async (): Promise<Result<Guest | undefined, never> | undefined> => {
       other = await this.other(guest)
-      // If both clients look at the same time, the guest with the lower VMID stays.
+      // If both clients detect the conflict, the guest with the lower VMID keeps the name.
       return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
     }
     const {clock} = this
@@ -37,7 +37,7 @@ export class Namesakes extends Service {
   }
 }
 
-/** Returns a name for a guest that has to leave its own: `web.lab` becomes `web-105.lab`. */
+/** Returns a fallback name for a guest that lost a name conflict: `web.lab` becomes `web-105.lab`. */
 export function spareName(name: string, vmid: number): string {
   return name.replace(/^[^.]*/, (host) => `${host}-${vmid}`)
 }

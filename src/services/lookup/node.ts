@@ -6,10 +6,10 @@ import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeCandidate, Placement} from '../../domain/placement/placement.js'
 
 /**
- * The requested node, or the best one.
+ * Returns the requested node, or the best one.
+ * Fails with `not-found` for an unknown node, and with `node-offline`, `no-capacity` or `refused` if the requested
+ * node, or every node, cannot take the guest.
  * @param guest name of the guest, for messages
- * @returns `not-found` for an unknown node; `node-offline`, `no-capacity` or `refused` if no node, or not the requested one, can
- * take the guest
  */
 export function chooseNode<C extends NodeCandidate>(
   placement: Placement<C>,
@@ -31,7 +31,7 @@ export function chooseNode<C extends NodeCandidate>(
 }
 
 /**
- * Refuses an unknown node (`not-found`) or an offline one (`node-offline`).
+ * Fails with `not-found` for an unknown node, and with `node-offline` unless the node is online.
  * @param guest the guest to place on the node; undefined if the node is only queried
  */
 export function checkNode(
@@ -42,7 +42,7 @@ export function checkNode(
   const found = nodes.find(({node}) => node === named)
   if (found?.status === 'online') return ok(undefined)
   if (found !== undefined) {
-    const reason = found.status === 'offline' ? 'offline' : 'reports no figures yet'
+    const reason = found.status === 'offline' ? 'offline' : 'reports no usage data yet'
     return err(
       guest === undefined
         ? failure('node-offline', `cannot reach node ${named}: ${reason}`, {
@@ -58,7 +58,7 @@ export function checkNode(
 
 function cannotTake(kind: FailureKind, node: string, guest: string, reason: string): Failure {
   return failure(kind, `node ${node} cannot take "${guest}": ${reason}`, {
-    hint: 'Omit --node to use the best one, or see: homelab proxmox node list',
+    hint: 'Omit --node to use the best node, or see: homelab proxmox node list',
     details: {node, reason},
   })
 }

@@ -39,11 +39,11 @@ import {DrainWatch} from './watch.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
 
 export interface DrainOptions {
-  /** Moves at the same time. */
+  /** Maximum number of parallel migrations. */
   readonly parallel: number
-  /** What to do with running guests that cannot move. Default: as before for a resumed drain, else `fail`. */
+  /** What to do with running guests that cannot migrate. Default: `fail`, or the earlier choice when resuming. */
   readonly blocked?: BlockedPolicy
-  /** Also move stopped guests. Default: as before for a resumed drain, else not. */
+  /** Also migrate stopped guests. Default: false, or the earlier choice when resuming. */
   readonly withStopped?: boolean
   readonly plan?: SavedDrainPlan
 }
@@ -79,7 +79,7 @@ interface JournalledPlan extends PlannedDrain {
   readonly memoryBytes: number
   /** True if the drain enables the maintenance mode, or has already done so. */
   readonly enables: boolean
-  /** Guests that can leave only in maintenance mode, if that cannot be enabled. */
+  /** Guests that can only leave in maintenance mode. Set if that mode cannot be enabled. */
   readonly held: Held | undefined
 }
 
@@ -102,7 +102,7 @@ export class DrainService extends Service {
     this.maintenance = new MaintenanceMode(pve, settings.rootShell)
   }
 
-  /** Waits for guests that an earlier run has started to move. */
+  /** Plans a drain. First waits for migrations that an earlier run started. */
   async plan(
     node: string,
     options: DrainOptions,
@@ -123,7 +123,7 @@ export class DrainService extends Service {
     const resumed = openSteps(kept).length > 0
     if (resumed && options.plan !== undefined) {
       return fail('conflict', `an interrupted drain of ${node} has its own plan`, {
-        hint: `Resume that one first: homelab proxmox node drain ${node} (without --plan)`,
+        hint: `Resume that drain first: homelab proxmox node drain ${node} (without --plan)`,
       })
     }
 
@@ -284,7 +284,7 @@ export class DrainService extends Service {
     const shut = new Set(
       (keeper?.journal.steps ?? []).filter(({action}) => action === 'shutdown').map(({vmid}) => vmid),
     )
-    // The list is some seconds old, and may still show what was just shut down as running.
+    // The guest list is a few seconds old, and may still show guests that were just shut down as running.
     const late = here.filter(({vmid}) => !expected.has(vmid) && !shut.has(vmid))
     if (late.length > 0) {
       return fail(
@@ -337,7 +337,7 @@ function unitsOf(steps: readonly MoveStep[]) {
 
 function outdated(node: string, problems: readonly string[]): Failure {
   return failure('refused', `the saved plan is outdated: ${problems.join('; ')}`, {
-    hint: `Make a new one: homelab proxmox node drain ${node} --dry-run --plan FILE`,
+    hint: `Make a new plan: homelab proxmox node drain ${node} --dry-run --plan FILE`,
     details: {node, problems},
   })
 }

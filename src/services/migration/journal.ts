@@ -44,7 +44,7 @@ export class JournalKeeper {
       there?.run === this.current.run
         ? ok(undefined)
         : fail('conflict', `another process has taken over the drain of ${this.current.node}`, {
-            hint: 'Wait for that one; it also tracks the moves that were started here',
+            hint: 'Wait for that process; it also tracks the moves that were started here',
             details: {node: this.current.node},
           }),
     )

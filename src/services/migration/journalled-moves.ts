@@ -24,7 +24,7 @@ export interface JournalledMove extends GuestRef {
   readonly copies: boolean
   /** True if an earlier run may have started the move, so that the guest's present node can be the result of that. */
   readonly begun: boolean
-  /** State of the step in the journal during the move, and below it the state if certainly nothing was changed. */
+  /** The step's state in the journal during the move. `undone` is its state after a failure that changed nothing. */
   readonly before: DrainStepState
   readonly undone: DrainStepState
 }
@@ -117,7 +117,7 @@ export class JournalledMoves extends Service {
   }
 
   private async find(vmid: number) {
-    const gone = checkDeadline(this.settings.waitOptions, this.clock, 'the guests before it')
+    const gone = checkDeadline(this.settings.waitOptions, this.clock, 'the preceding guests')
     if (gone !== undefined) return err(gone)
     const quorum = await this.watch.quorum()
     return quorum.isErr() ? err(quorum.error) : this.watch.settled(new Set([vmid]), this.settings.waitOptions)
@@ -134,7 +134,7 @@ export class JournalledMoves extends Service {
     )
     if (moved.isOk()) return this.arrived(guest, request, moved.value.node)
     const {failure: judged, node} = await this.watch.judge(moved.error, guest, guest.status === 'running')
-    // If the guest certainly is unchanged, there is nothing to undo later.
+    // If the guest is known to be unchanged, there is nothing to undo later.
     const asBefore = exitCodeOf(judged) === EXIT_REFUSED && judged.kind !== 'no-quorum' && node === request.from
     if ((asBefore || wasForbidden(judged)) && !request.begun) {
       const undone = this.settings.keeper.change((journal) => withState(journal, request.vmid, request.undone))

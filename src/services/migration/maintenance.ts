@@ -12,7 +12,7 @@ import {isMoving} from './watch.js'
 /** Runs a command as root on a node, for everything that the API does not offer. Never prompts. */
 export type RootShell = (node: string, words: readonly string[]) => Promise<Result<unknown, Failure>>
 
-/** How long to wait while HA does nothing. It needs up to 30 seconds to begin (docs/proxmox/cluster.md, "Maintenance mode"). */
+/** How long to wait for HA to act. It needs up to 30 seconds to begin (docs/proxmox/cluster.md, "Maintenance mode"). */
 const GRACE_MS = 90_000
 const POLL_MS = 2000
 /** Number of failed migrations after which waiting ends, because HA repeats them forever. */
@@ -27,7 +27,10 @@ export class MaintenanceMode extends Service {
     super(pve)
   }
 
-  /** Returns why the maintenance mode of a node cannot be changed from this computer; undefined if it can. Changes nothing. */
+  /**
+   * Returns why the maintenance mode of a node cannot be changed from this machine; undefined if it can. Changes
+   * nothing.
+   */
   async obstacle(node: string): Promise<Failure | undefined> {
     if (this.run === undefined) return failure('not-supported', 'SSH is not set up')
     const answer = await this.run(node, ['ha-manager', 'status'])

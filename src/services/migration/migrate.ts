@@ -224,7 +224,9 @@ export class MigrateService extends Service {
     return found.andThen((now) =>
       now.node === target
         ? ok(now)
-        : fail('task-failed', `the ${what} ended well, and it is on ${now.node}`, {details: {node: now.node}}),
+        : fail('task-failed', `the ${what} reported success, but the guest is on ${now.node}`, {
+            details: {node: now.node},
+          }),
     )
   }
 
@@ -282,7 +284,7 @@ export class MigrateService extends Service {
       const moving = {...guest, needs, status: running ? ('running' as const) : ('stopped' as const)}
       const tie = snapshotTie(moving, index)
       if (tie !== undefined) {
-        const remedy = `Delete them first: homelab proxmox snapshot list ${guest.vmid}`
+        const remedy = `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
         return cannotMove(guest, target, {reason: tie, remedy})
       }
 

@@ -26,7 +26,10 @@ export interface Rebalanced extends Rebalance, TaskResult {
   readonly changed: boolean
 }
 
-/** The result of the last move is not known yet, so the rebalance is not reported as a partial success. */
+/**
+ * Exit codes that leave the result of the last migration unknown. The rebalance is then not reported as a partial
+ * success.
+ */
 const UNSETTLED: ReadonlySet<number> = new Set([
   EXIT_CODES['outcome-unknown'],
   EXIT_CODES.timeout,
@@ -112,7 +115,7 @@ export class RebalanceService extends Service {
         const noted = moved.andThen(() => keeper.change((journal) => withState(journal, move.vmid, 'done')))
         if (noted.isErr()) stopped ??= {failed: noted.error, move}
         else {
-          // Undefined: the guest was deleted.
+          // An undefined result means that the guest was deleted.
           if (moved.isOk() && moved.value !== undefined) done.add(move.vmid)
           const all = plan.moves.length
           waitOptions.onStep?.({text: `rebalance: ${done.size} of ${all}`, fraction: done.size / all})

@@ -22,7 +22,7 @@ import {DrainWatch} from './watch.js'
 import type {DrainSettings} from './drain.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
-/** How the guests of a node return. */
+/** The plan for moving guests back to a drained node. */
 export interface HomePlan extends Pick<ReturnPlan, 'blocked' | 'gone' | 'home' | 'moves' | 'starts'> {
   readonly node: string
   /** True if the drain has enabled the maintenance mode, which ends now. */
@@ -61,7 +61,7 @@ export class ReturnService extends Service {
     super(pve)
   }
 
-  /** Waits for guests that an earlier run has started to move. */
+  /** Plans the return. First waits for migrations that an earlier run started. */
   async plan(
     node: string,
     parallel: number,
@@ -123,14 +123,17 @@ export class ReturnService extends Service {
     })
   }
 
-  /** The node may become as full as it was before the drain, unless the user has set a limit. */
+  /** Returns the placement policy. The node may use as much memory as before the drain, unless the user set a limit. */
   private policyFor({memoryBytes = 0, node}: DrainJournal, facts: PlacementFacts): PlacementPolicy {
     const {ceilingGiven, policy} = this.settings
     if (ceilingGiven === true) return policy
     return {...policy, memoryCeiling: Math.max(policy.memoryCeiling, fullAgain(node, memoryBytes, facts))}
   }
 
-  /** Continues after the failure of one guest, but not without quorum or if its state is unknown. The journal keeps the rest. */
+  /**
+   * Carries out the plan. Continues after one guest fails, unless quorum is lost or that guest's state is unknown. The
+   * journal keeps the remaining steps.
+   */
   private async carryOut(
     plan: HomePlan,
     journal: DrainJournal,
@@ -246,7 +249,10 @@ export class ReturnService extends Service {
   }
 }
 
-/** Lost quorum, an unknown outcome, and failures that do not concern a single guest. */
+/**
+ * True for failures that stop the entire return: lost quorum, an unknown outcome, or a failure that is not about a
+ * single guest.
+ */
 function endsAll(failed: Failure): boolean {
   return failed.kind === 'no-quorum' || exitCodeOf(failed) !== EXIT_CODES.refused
 }

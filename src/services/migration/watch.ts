@@ -19,7 +19,7 @@ const BUSY: ReadonlySet<string> = new Set([
   'vzshutdown',
   'vzstart',
 ])
-/** Failures of this client. They say nothing about the guest, so it is not checked. */
+/** Client-side failures. They say nothing about the guest, so the guest is not checked after them. */
 const OWN: ReadonlySet<Failure['kind']> = new Set([
   'authentication',
   'certificate-changed',
@@ -39,7 +39,7 @@ export interface Judgement {
 
 /** Watches the cluster while guests are moved: its quorum, changes in progress, and what failures mean. */
 export class DrainWatch extends Service {
-  /** Whether guests can move from or to a node. */
+  /** Checks that guests can migrate from or to a node. */
   async ready(node: string): Promise<Result<void, Failure>> {
     const status = await this.cluster.status()
     return status.andThen(({cluster, members}) => {
@@ -108,12 +108,12 @@ export class DrainWatch extends Service {
 
     if (found.isErr()) return unknown(failed, `and its location is unknown: ${found.error.message}`)
     const guest = found.value.guests.find(({vmid}) => vmid === who.vmid)
-    if (guest === undefined) return unknown(failed, 'and it is missing in the list of guests')
+    if (guest === undefined) return unknown(failed, 'and it is missing from the list of guests')
     const node = found.value.nodes.find((nodeEntry) => nodeEntry.node === guest.node)
     if (node?.status !== 'online')
       return unknown(
         failed,
-        `and its node ${guest.node} ${node?.status === 'offline' ? 'is offline' : 'gives no answer'}`,
+        `and its node ${guest.node} ${node?.status === 'offline' ? 'is offline' : 'does not respond'}`,
       )
     if (guest.lock !== undefined && failed.kind !== 'locked') return unknown(failed, `and it is locked (${guest.lock})`)
     const status = await this.guests.status(guest)

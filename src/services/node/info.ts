@@ -91,7 +91,7 @@ export class NodeInfoService extends Service {
     return this.up(node).andThen(() => this.info.subscription(node))
   }
 
-  /** The time of a node, and its difference to our clock. */
+  /** The time of a node, and its offset from this machine's clock. */
   time(node: string): ResultAsync<NodeTime, Failure> {
     return this.up(node).andThen(() => this.measuredTime(node))
   }

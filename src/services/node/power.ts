@@ -220,9 +220,9 @@ export class NodePowerService extends Service {
 }
 
 /**
- * True if the node has rebooted since the command was sent: its uptime is lower than before, or shorter than the time since then.
- * A node that was just switched off still reports its old uptime for some seconds, so the second rule only applies after it was
- * off.
+ * True if the node has rebooted since the command was sent: its uptime has dropped, or is shorter than the elapsed
+ * time. The second rule only applies once the node was seen offline, because a node that is shutting down reports its
+ * old uptime for a few seconds.
  */
 export function isNewBoot(uptimeSeconds: number, elapsedMs: number, wasOff: boolean, before?: number): boolean {
   if (before !== undefined && uptimeSeconds < before) return true

@@ -5,7 +5,7 @@ import {Service} from '../service.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {SshTarget, SshSettings} from '../../domain/shell/ssh-command.js'
 
-/** Finds out how to run commands on a node that the API does not offer. */
+/** Resolves SSH connections to nodes, for operations that the API does not offer. */
 export class NodeSshService extends Service {
   constructor(
     pve: Pve,

@@ -8,12 +8,12 @@ export type TargetResult<T> = {readonly target: string} & (
 )
 
 export interface FanOut<I = unknown> {
-  /** Maximum number at the same time. */
+  /** Maximum number of targets to process in parallel. */
   readonly parallel: number
   /** Stop after the first failure; the remaining targets have no result. */
   readonly failFast?: boolean
   readonly signal?: AbortSignal | undefined
-  /** Targets with the same queue come one after the other. */
+  /** Targets in the same queue run sequentially. */
   queueOf?(target: I): string
 }
 

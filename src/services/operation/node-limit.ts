@@ -1,4 +1,4 @@
-/** Limits the number of parallel requests to each node. Others wait in their order (docs/proxmox/api.md, "Load"). */
+/** Limits the number of parallel requests to each node. Further requests are queued (docs/proxmox/api.md, "Load"). */
 export class NodeLimit {
   readonly #busy = new Map<string, number>()
   readonly #queues = new Map<string, (() => void)[]>()
@@ -14,7 +14,7 @@ export class NodeLimit {
       return await work()
     } finally {
       const next = this.#queues.get(node)?.shift()
-      // Pass the slot on to the next one.
+      // Hand the slot to the next queued request, if there is one.
       if (next === undefined) this.#busy.set(node, (this.#busy.get(node) ?? 1) - 1)
       else next()
     }

@@ -4,7 +4,7 @@ import type {NativeLine} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {WaitOptions} from './wait-options.js'
 
-/** Has `upid` without `task` if the command did not wait. */
+/** The task of a change. If the command did not wait, there is `upid` but no `task`. */
 export interface TaskResult {
   readonly upid?: string
   readonly task?: TaskReport

@@ -8,7 +8,7 @@ import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
 
 const LOOKS = 3
-/** Maximum difference between the clocks of the nodes. An older task is a different one. */
+/** Allowed clock skew between nodes. A task that started more than this before our request is not ours. */
 const CLOCKS_APART_MS = 5000
 
 /** How to recognize the task that a request starts. */
@@ -31,8 +31,9 @@ export interface StartOptions {
 }
 
 /**
- * Sends a request that starts a task, and returns the UPID. If the reply is lost, it looks for the task, and sends the request
- * again only if there is none. The server must refuse a duplicate request.
+ * Sends a request that starts a task, and returns the UPID. If the response is lost, searches for the task, and retries
+ * only if there is none. The server must refuse a duplicate request.
+ * Fails with the failure of `send`. That is `outcome-unknown` if the response was lost and no task was found.
  */
 export async function startTask<T = string>(
   pve: Pve,
@@ -53,7 +54,7 @@ export async function startTask<T = string>(
   if (late !== undefined) return ok(late)
   if (isVmidTaken(second.error)) return second
   const filter = task.type === undefined ? '' : ` --type ${task.type}`
-  return err({...first.error, hint: `To look for its task: homelab proxmox task list --node ${task.node}${filter}`})
+  return err({...first.error, hint: `To check for the task: homelab proxmox task list --node ${task.node}${filter}`})
 }
 
 /**
@@ -103,12 +104,17 @@ export function repeatedIfLost<T>(send: () => ResultAsync<T, Failure>): ResultAs
   return send().orElse((lost) => (lost.kind === 'outcome-unknown' ? send().orElse(() => err(lost)) : err(lost)))
 }
 
-/** Repeats a task that could not lock its guest, and so has changed nothing. */
+/**
+ * Retries a task once if it could not lock its guest, and so changed nothing. Fails with the failure of the last run.
+ */
 export function repeatedIfLocked<T>(run: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
   return run().orElse((failed) => (gotNoLock(failed) ? run() : err(failed)))
 }
 
-/** True if a task could not get a lock. Requests that could not get one were already repeated, but tasks lock the guest later. */
+/**
+ * True if a task could not get a lock. The connection already retries requests that fail on a lock, but tasks lock the
+ * guest later.
+ */
 export function gotNoLock(failed: Failure): boolean {
   return isLockTimeout(failed) && failed.upid !== undefined && failed.details?.['done'] !== true
 }

@@ -7,7 +7,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 /** The current step of a long operation. */
 export interface Step {
   readonly text: string
-  /** 0..1 */
+  /** Progress from 0 to 1. */
   readonly fraction?: number
 }
 
@@ -19,12 +19,12 @@ export interface WaitOptions {
   /** Stops waiting, but not the task. */
   readonly signal?: AbortSignal
   /**
-   * Called before steps that must not be interrupted. Then an interruption aborts the signal, but no requests. `left` is shown to
-   * users who end the program anyway. Call the returned function after these steps.
+   * Called before steps that must not be interrupted. During them, an interrupt aborts the signal but no requests.
+   * `left` is shown to users who force the program to exit. Call the returned function after these steps.
    */
   readonly onCritical?: (left: string) => () => void
   readonly onStep?: (step: Step) => void
-  /** Called now and then with the new lines in the log of a long task. */
+  /** Called periodically with the new log lines of a long task. */
   readonly onLog?: (lines: readonly string[]) => void
   /** Called with the UPID of each task, and with undefined when it has ended. */
   readonly onTask?: (upid: string | undefined) => void
@@ -72,7 +72,7 @@ function endOfWait(kind: 'interrupted' | 'timeout', what: string, upid?: string)
 
 /**
  * Returns options for `until`.
- * @param pauseMs the usual pause between two looks
+ * @param pauseMs the default interval between polls
  */
 export function patience(
   {deadline, pollIntervalMs, signal}: WaitOptions,

@@ -2,7 +2,10 @@ import {err, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 
-/** Limits the time for a result; `timeout` if it takes longer. The request itself is not aborted. */
+/**
+ * Waits for a result. Fails with `timeout` after `timeoutMs`, without aborting the request, or with the request's own
+ * failure.
+ */
 export function within<T>(answer: PromiseLike<Result<T, Failure>>, timeoutMs: number): ResultAsync<T, Failure> {
   const late = failure('timeout', `no answer within ${timeoutMs / 1000} s`)
   return new ResultAsync(

@@ -27,8 +27,8 @@ export interface GuestPlacement {
   }[]
   readonly rejected: readonly Rejection[]
   /**
-   * Maximum memory usage, 0..1: the configured memory of all running guests, plus what the node uses beyond that.
-   * Guests may use all their memory at any time.
+   * Maximum memory usage of a node, from 0 to 1. Usage is the configured memory of all running guests, which may use
+   * all of it at any time, plus the node's own overhead.
    */
   readonly memoryCeiling: number
 }

@@ -141,7 +141,7 @@ function withTied(chosen: readonly Guest[], {guests}: ClusterResources, rules: H
   return guests.filter(({vmid}) => tied.has(vmid))
 }
 
-/** True if information is only missing, which is not an error. */
+/** True for failures that only leave a fact unknown, and do not stop the placement. */
 function isUntold({kind}: Failure): boolean {
   return kind === 'permission' || kind === 'not-found' || kind === 'unreachable' || kind === 'node-offline'
 }

@@ -16,7 +16,7 @@ export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'sn
   readonly obstacle?: string | undefined
   /** Space for its new volumes, and for those of guests that will be created before it. */
   readonly storages?: readonly RoomNeed[]
-  /** Allow more space on thin storages than they have. */
+  /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
 }
 
@@ -76,7 +76,10 @@ export class ReachCheck extends Service {
     return undefined
   }
 
-  /** What a node lacks; undefined if nothing is known to be missing. The server decides about everything that the login may not see. */
+  /**
+   * Returns which requirement a node does not meet, or undefined. Anything that the login may not see is left for the
+   * server to check.
+   */
   async lack(node: string, {bridges, devices, obstacle, snippets = []}: ReachNeeds): Promise<string | undefined> {
     if (obstacle !== undefined) return obstacle
     if (bridges.length > 0) {

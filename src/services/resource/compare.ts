@@ -8,7 +8,7 @@ import {applyPatch} from '../../domain/resource/settings.js'
 import type {PlanContext} from './kind.js'
 import {kindOf} from './stages.js'
 
-/** A desired state next to the present one. */
+/** The desired state of a resource, compared with its current state. */
 export interface Comparison {
   readonly desired: Desired
   readonly present: Resource | undefined
@@ -19,8 +19,8 @@ export interface Comparison {
 }
 
 /**
- * Reads a resource and works out what has to change.
- * @returns the failure of the read. The resource is then unknown, and must count neither as equal nor as missing
+ * Reads a resource and works out what has to change. Fails with the failure of the read; the resource must then be
+ * treated as unknown, not as unchanged or missing.
  */
 export function compare(desired: Desired, context: PlanContext): ResultAsync<Comparison, Failure> {
   const kind = kindOf(desired)
@@ -36,9 +36,9 @@ export function compare(desired: Desired, context: PlanContext): ResultAsync<Com
         ? patch[key] !== null
         : canonical(key, patch[key] ?? undefined) !== canonical(key, before[key])
     const keys = Object.keys(patch).filter(differs)
-    // Another spelling of the present value is never sent: on a running guest it could become a pending change.
+    // Never send a value that only differs in formatting: on a running guest it could become a pending change.
     const settings = applyPatch(before, Object.fromEntries(keys.map((key) => [key, patch[key] ?? null])))
-    // A setting that contains a secret cannot change without it.
+    // Changing a setting that contains a secret requires sending the secret too.
     const isSent = (key: string) =>
       present === undefined ||
       (keys.includes(key) && isMasked(settings[key])) ||

@@ -15,19 +15,19 @@ import type {Assessment, Comparer, Gap, Listing, PlanContext, Refusal, ResourceK
 /** What a resource needs to know in addition to the description of its entry. */
 export interface EntryResourceOptions {
   readonly kind: string
-  /** Default: the kind with an `s`. */
+  /** Folder for exported files. Default: the name of the kind plus `s`. */
   readonly folder?: string
   /** The privileges without which the list silently omits entries. Absent if the server refuses the request instead. */
   readonly audit?: {readonly path: string; readonly privileges: readonly string[]; pathOf?(name: string): string}
-  /** Keys of the answers that are no settings, in addition to `digest` and the fields without a flag. */
+  /** Response keys that are not settings, in addition to `digest` and the fields without a flag. */
   readonly readOnly?: readonly string[]
   /** Secrets that have no flag. */
   readonly secrets?: Dictionary<string>
   /** False for the entries that have none of the kind's secrets. */
   readonly canHaveSecrets?: (change: Change) => boolean
-  /** True if the list lacks settings, so that each entry is read by itself. */
+  /** True if the list omits some settings, so that each entry must be read individually. */
   readonly readsEach?: boolean
-  /** The real values of unset keys, where the API description is silent or wrong. */
+  /** The effective values of unset keys, where the API schema has no default or a wrong one. */
   readonly defaults?: Settings
   /** The API methods that describe the settings, if the path of the entry depends on its type. */
   readonly methods?: readonly string[]
@@ -126,7 +126,7 @@ export class EntryResource implements ResourceKind {
       return okAsync({refusals: [{failure: failure('not-supported', message)}]})
     }
 
-    // A deletion loses the secrets, so its undo lacks them. Undoing a creation leaves nothing behind.
+    // Undoing a deletion cannot restore the secrets. Undoing a creation loses nothing.
     const hasSecret = reveals !== undefined || Object.keys(this.secrets).length > 0
     const isLoss = change.action === (undoOf === undefined ? 'delete' : 'create')
     const losesSecrets = hasSecret && isLoss && this.options.canHaveSecrets?.(change) !== false
@@ -237,7 +237,7 @@ export class EntryResource implements ResourceKind {
     })
   }
 
-  /** Adds the settings that the list lacks to the row of an entry. */
+  /** Completes the row of an entry with the settings that the list omits. */
   protected complete(reader: ClusterReader, id: string, listed: Values): ResultAsync<Values, Failure> {
     if (this.options.readsEach !== true) return okAsync(listed)
     return reader.object(this.request(reader, 'get', id, {}, listed).path).map((answer) => ({...listed, ...answer}))
@@ -281,7 +281,7 @@ export class EntryResource implements ResourceKind {
       (reader.api.isExact && accepted.get(key) === undefined && this.parameters(reader).get(key) !== undefined)
     const secretKeys = secrets.map(({key}) => key)
     const fixed = action === 'update' ? [...keys, ...secretKeys].filter(isFixed) : []
-    const hint = `Keep the present value, or delete the ${this.noun} and create it again`
+    const hint = `Keep the current value, or delete the ${this.noun} and create it again`
     const invalid = reader.api.errors(request).filter(([key]) => !fixed.includes(key) && !secretKeys.includes(key))
     return [
       ...fixed.map((key) => ({

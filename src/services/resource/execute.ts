@@ -48,7 +48,7 @@ export class Execution {
     private readonly wait: ApplyOptions,
   ) {}
 
-  /** A context that sees the cluster as it is now. */
+  /** Returns a context with a fresh reader, which sees the current state of the cluster. */
   context(): WriteContext {
     const secretsOf = ({secrets}: Change) =>
       Object.fromEntries(secrets.map((reference) => [reference.key, this.#secrets.get(reference) ?? '']))
@@ -70,7 +70,7 @@ export class Execution {
     return ok(undefined)
   }
 
-  /** A secret that cannot be read must stop the run before its first write. */
+  /** Reads all secrets up front, so that an unreadable secret stops the run before its first write. */
   private async readSecrets(): Promise<Result<void, Failure>> {
     const needed = this.plan.changes.filter(({isUnfinished, secrets}) => secrets.length > 0 || isUnfinished === true)
     for (const {desired} of needed) {
@@ -111,7 +111,10 @@ export function prefixed(subject: string, cause: Failure): Failure {
   return {...cause, message: `${subject}: ${cause.message}`}
 }
 
-/** Many kinds have no digest, and the user may confirm the plan much later. So the resource is read again. */
+/**
+ * Reads the resource again and then writes the change. Many kinds have no digest, and the user may confirm the plan
+ * much later.
+ */
 function writeChange(planned: Change, freshContext: () => WriteContext): ResultAsync<void, Failure> {
   const kind = kindOf(planned)
   return safeTry(async function* () {
@@ -138,7 +141,7 @@ function recheck(planned: Change, context: PlanContext): ResultAsync<Change | un
 /** Fails if the run would now overwrite something that the plan did not show. */
 function requireUnchanged(planned: Change, change: Change, {reader}: PlanContext): ResultAsync<void, Failure> {
   const kind = kindOf(change)
-  // A nested resource comes into being with its owner, possibly with the settings of a template.
+  // A nested resource is created with its owner, and may inherit settings from a template.
   const isPart = isNested(change)
   if (planned.present === undefined && (change.present === undefined || isPart)) return okAsync(undefined)
   const conflict = (what: string) =>

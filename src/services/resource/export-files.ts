@@ -4,7 +4,7 @@ import type {Document, ResourceId} from '../../domain/resource/resource.js'
 import {yamlOf, type Exported} from './export.js'
 import {kindOf} from './stages.js'
 
-/** Allows a suffix within the limit of 255 bytes. */
+/** Maximum length of a file name stem. Leaves space for a suffix within the limit of 255 bytes. */
 const MAX_NAME_LENGTH = 100
 
 /** The first line of an exported file. A later export only overwrites or removes a file that still has it. */
@@ -51,7 +51,7 @@ export function pathStem(resource: Pick<Exported, 'document' | 'id' | 'kind'>): 
   return `${kind.folder}/${safeName(kind.fileName?.(resource.document) ?? resource.id)}`
 }
 
-/** Names come from the server, and must not become a path or a hidden file. */
+/** Sanitizes a name from the server, so that it cannot become a path or a hidden file. */
 function safeName(name: string): string {
   const safe = name.replaceAll(/[^\w.@+-]/g, '_').replace(/^[._-]+/, '')
   return safe === '' ? 'root' : safe.slice(0, MAX_NAME_LENGTH)

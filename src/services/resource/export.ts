@@ -57,7 +57,7 @@ export class ExportService extends Service {
     })
   }
 
-  /** The given resources that certainly do not exist. */
+  /** Returns those of the given resources that are confirmed not to exist. */
   missing<T extends ResourceId>(resources: readonly T[]): ResultAsync<T[], Failure> {
     return this.readers.open().map(async (reader) => {
       const answers = await inParallel(resources, (resource) => kindOf(resource).read(reader, resource.id))

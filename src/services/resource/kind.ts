@@ -13,7 +13,7 @@ import type {ApplyOptions} from '../operation/plan.js'
 
 /** Everything about one kind of resource: its file format, and how to read and change it. */
 export interface ResourceKind extends Format {
-  /** What pending settings wait for. Default: `restart`. */
+  /** The action that puts pending settings into effect. Default: `restart`. */
   readonly pendingUntil?: 'reload' | 'restart'
   /** Lists the resources. A kind that the release does not have is empty. */
   list(reader: ClusterReader): ResultAsync<Listing, Failure>
@@ -24,7 +24,7 @@ export interface ResourceKind extends Format {
    * @returns undefined only if it is certain that the resource does not exist. A failure makes it unknown
    */
   read(reader: ClusterReader, id: string, desired?: Desired): ResultAsync<Resource | undefined, Failure>
-  /** Returns a function that gives the same text for all spellings of a value. An undefined value stands for the default. */
+  /** Returns a function that normalizes a value for comparison. An undefined value stands for the default. */
   comparer(reader: ClusterReader): ResultAsync<Comparer, Failure>
   /** Checks a change with GET requests only. It must refuse whatever the server would, as far as that can be known. */
   assess(change: Change, context: PlanContext): ResultAsync<Assessment, Failure>
@@ -39,13 +39,13 @@ export interface ResourceKind extends Format {
   replacesData?(request: EntryRequest): boolean
   /** True if the ID of a recorded resource now belongs to another one, which an undo must leave alone. */
   isReplaced?(recorded: Settings, present: Settings): boolean
-  /** Describes what an interrupted run has left undone, even if no setting differs. */
+  /** Describes the work that an interrupted run left undone, even if no setting differs. */
   unfinished?(
     desired: Desired,
     present: Resource | undefined,
     context: PlanContext,
   ): ResultAsync<string | undefined, Failure>
-  /** Facts that are worth a line but are no difference, such as a guest that has moved to another node. */
+  /** Facts to report that are not differences, such as a guest that has moved to another node. */
   notes?(desired: Desired, present: Resource): string[]
   /** The resources that these settings name. The engine checks that they exist after the run. */
   references?(id: string, settings: Settings): Reference[]
@@ -55,7 +55,7 @@ export interface ResourceKind extends Format {
   rank?(change: Change): number
   /** Puts the pending settings into effect, and waits until the resource is running again. */
   restart?(resource: Resource, context: WriteContext): ResultAsync<void, Failure>
-  /** True if the set of files with this name has created the resource. Kinds without this method are never pruned. */
+  /** True if the file set with this name created the resource. Kinds without this method are never pruned. */
   belongsTo?(resource: Resource, set: string): boolean
 }
 
@@ -65,7 +65,7 @@ export type Comparer = (key: string, value: Value | undefined) => string
 export interface Reference extends ResourceId {
   /** The API key that names it. */
   readonly key?: string
-  /** True if Proxmox VE accepts a missing target, so that it is only worth a warning. */
+  /** True if Proxmox VE accepts a missing target, so that it only causes a warning. */
   readonly isLoose?: boolean
 }
 
@@ -76,7 +76,7 @@ export interface Listing {
 }
 
 export interface Gap extends Failure {
-  /** Set if only IDs with this start can be missing, such as `pve3/`. */
+  /** Set if only IDs with this prefix can be missing, such as `pve3/`. */
   readonly idPrefix?: string
 }
 
@@ -86,7 +86,7 @@ export interface Refusal {
   readonly failure: Failure
   /** The API key that cannot be changed. Absent if the whole change is refused. */
   readonly key?: string
-  /** The value closest to the wanted one that is possible. Default: the present value. */
+  /** The possible value that is closest to the desired one. Default: the current value. */
   readonly closest?: Value
 }
 
@@ -104,7 +104,7 @@ export interface Assessment {
   readonly canLockOut?: boolean
 }
 
-/** The user's choices, and access to the things outside the cluster. */
+/** The user's options, and callbacks for local resources such as secrets. */
 export interface ApplySettings {
   /** Name of the set of files. Guests that it creates are marked with it. */
   readonly set?: string
@@ -120,7 +120,7 @@ export interface ApplySettings {
   readonly sendSecrets?: boolean
   /** Present when a recorded change is reverted: its start, in ms since 1970. */
   readonly undoOf?: number
-  /** With `undoOf`: also leave out the parts that would be possible later, because a lock-out cannot wait. */
+  /** With `undoOf`: also skip changes that are only temporarily refused, because reverting a lockout cannot wait. */
   readonly isUrgent?: boolean
   /** Remembers across runs which network changes this machine has staged and not applied yet. */
   readonly staged?: StagedRecords

@@ -34,7 +34,7 @@ export class Readers extends Service {
   }
 }
 
-/** As many as the connection has sockets. More would only wait in its queue, where their time limits already run. */
+/** Matches the connection's socket limit. Further reads would use up their timeout waiting in its queue. */
 const PARALLEL_READS = 8
 
 /** Like `Promise.all` over `items.map`, with a limit on the number of calls at the same time. */

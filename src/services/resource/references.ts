@@ -19,7 +19,7 @@ export async function assessReferences(change: Change, context: PlanContext): Pr
   for (const target of added) {
     // If the target cannot be read, the server decides.
     if ((await willExist(target, context)).unwrapOr(true)) continue
-    const hint = `Correct the name, or describe the ${target.kind} in a file`
+    const hint = `Correct the name, or define the ${target.kind} in a file`
     assessments.push(problem(target, `${titleOf(target)} does not exist`, hint, target.key))
   }
 
@@ -32,7 +32,7 @@ function stillNamed(deleted: Change, other: Desired): Assessment {
   const settings = applyPatch({}, other.patch(dictionary({})))
   const reference = kind.references(other.id, settings).find((target) => isSame(target, deleted))
   if (reference === undefined) return {}
-  return problem(reference, `is still named by ${titleOf(other)}`, `Change or delete ${titleOf(other)} too`)
+  return problem(reference, `is still referenced by ${titleOf(other)}`, `Change or delete ${titleOf(other)} too`)
 }
 
 function problem({isLoose}: Reference, message: string, hint: string, key?: string): Assessment {

@@ -36,7 +36,7 @@ export interface ResourceReport {
   readonly differences?: readonly Difference[]
   /** Settings that the files do not name. */
   readonly unmanaged?: readonly Difference[]
-  /** Keys that are saved but not in effect yet, and what they wait for. */
+  /** Keys that are saved but not in effect yet, and the action that applies them. */
   readonly pending?: {readonly until: 'reload' | 'restart'; readonly keys: readonly string[]}
   /** Secrets that will be sent, as the file refers to them. */
   readonly secrets?: readonly string[]

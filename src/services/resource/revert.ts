@@ -25,12 +25,15 @@ export interface Recorded extends Target, Pick<Resource, 'identity'> {
 }
 
 /**
- * The requests of a change that may still be on their way to the server. `only`: its only request, so that the wait ends once the
- * change is seen. `last`: the last of several, so that the wait goes on after the others are reverted.
+ * Which requests of a change may still be in flight. `only`: its single request, so the wait ends once the change is
+ * seen. `last`: the last of several, so the wait continues after the others are reverted.
  */
 export type InFlight = 'last' | 'none' | 'only'
 
-/** Together about 30 seconds, after which Proxmox VE gives up on a request. The pause is short enough to keep a connection open. */
+/**
+ * The polls take about 30 seconds in total, after which Proxmox VE gives up on a request. The pause is short enough to
+ * keep a connection open.
+ */
 const POLLS = 15
 const PAUSE_MS = 2000
 const TIMEOUT_MS = 5 * 60_000
@@ -40,7 +43,7 @@ export class RevertService extends Service {
   private readonly readers = this.pve.service(Readers)
   private readonly engine = this.pve.service(ApplyService)
 
-  /** Checks the login, and loads the API description while there is time for it. */
+  /** Checks the login and preloads the API schema, so that a later revert is fast. */
   prepare(): ResultAsync<unknown, Failure> {
     return this.readers.open()
   }
@@ -85,7 +88,7 @@ export class RevertService extends Service {
       const plan = yield* engine.plan(desired, settings)
       if (plan.changes) onWrite()
       yield* plan.apply({deadline: clock.now() + TIMEOUT_MS})
-      // The plan of an undo leaves out what is refused, so its own comparison does not report that.
+      // An undo plan omits refused changes, so an empty plan alone does not prove that everything was restored.
       const isDone = !plan.changes && plan.preview.resources.every(({irreversible}) => irreversible === undefined)
       const {resources} = isDone ? plan.preview : yield* engine.diff(desired, {})
       const left = resources.find((report) => differs(report) || report.pending !== undefined)
@@ -101,8 +104,8 @@ function goalOf(recorded: Recorded): Desired {
 }
 
 /**
- * The part of a firewall that gives access to the nodes back. It is restored first, because a lock-out leaves only one connection,
- * which Proxmox VE closes after 100 requests, and deleting an alias takes several requests for each guest.
+ * The firewall settings that restore access to the nodes. They are reverted first: a lockout leaves only one
+ * connection, which Proxmox VE closes after 100 requests, and deleting an alias takes several requests for each guest.
  */
 function accessPartOf(recorded: Recorded): Recorded[] {
   const {id, keys = [], kind, settings = {}} = recorded

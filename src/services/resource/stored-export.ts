@@ -37,8 +37,8 @@ export function exportFiles({resources, unreadable}: Export): Map<string, string
 }
 
 /**
- * Reads the result of `exportFiles`. Anyone who can write to a backup destination may have forged it.
- * @returns `check-failed` if a file is missing or malformed
+ * Parses the files written by `exportFiles`. Treat the result as untrusted: anyone who can write to a backup
+ * destination can forge it. Fails with `check-failed` if a file is missing or malformed.
  */
 export function parseExport(files: ReadonlyMap<string, string>): Result<StoredExport, Failure> {
   const read = (): StoredExport => {
@@ -105,7 +105,10 @@ function gapsOf({unreadable}: StoredExport): Unreadable[] {
   }))
 }
 
-/** Exports contain no aliases and no tags, which could expand to huge values or to other objects than maps. */
+/**
+ * Parses YAML without aliases and tags. Exports never use them, and they could expand to huge values or to objects
+ * other than maps.
+ */
 function parseYaml(text: string): unknown {
   return parse(text, {schema: 'core', logLevel: 'error', maxAliasCount: 0, resolveKnownTags: false})
 }

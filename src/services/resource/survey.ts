@@ -25,8 +25,8 @@ export interface Survey {
 
 /**
  * Compares the cluster with a desired state, and assesses every change. Sends only GET requests.
+ * Fails with `usage` if two documents describe the same resource, or if the server's version cannot be read.
  * @param showsUnmanaged also read the resources and settings that the desired state does not name
- * @returns `usage` if two documents describe the same resource
  */
 export function surveyCluster(
   pve: Pve,
@@ -57,7 +57,10 @@ export async function compareAll(all: readonly Desired[], context: PlanContext) 
   return {comparisons, unknown}
 }
 
-/** Only the cluster knows that a name in one file and a VMID in another mean the same guest. */
+/**
+ * Refuses two documents for the same resource. A name in one file and a VMID in another can only be matched by asking
+ * the cluster.
+ */
 function requireDistinct(comparisons: readonly Comparison[]): Result<void, Failure> {
   const seen = new Map<string, Desired>()
   for (const {desired, present} of comparisons) {
@@ -130,7 +133,7 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
   const own = assessed.isOk() ? assessed.value : {refusals: [{failure: assessed.error}]}
   const assessment = combined([own, await assessReferences(change, context)])
   const {refusals = []} = assessment
-  // An undo that can succeed later must fail now. Otherwise its change would count as undone.
+  // Fail an undo that is only temporarily refused. Otherwise its change would be recorded as undone.
   const mustWait = context.isUrgent !== true && refusals.some(({failure}) => isTemporary(failure))
   if (context.undoOf !== undefined && refusals.length > 0 && !mustWait)
     return withoutRefused(change, comparison, assessment, context)

@@ -101,8 +101,8 @@ export class AgentService extends Service {
   }
 
   /**
-   * If a program is missing, the agent's error message contains typographic quotes, and the reply ends there. So a shell in the
-   * guest checks whether the program exists.
+   * Checks with a shell in the guest whether a program is missing. The agent's own error for that contains typographic
+   * quotes, which truncate the response.
    */
   private async explain(
     vm: Guest,
@@ -174,9 +174,9 @@ function goesOn(gone: Failure, vm: Guest, pid: number): Failure {
 function lostSight(failed: Failure, vm: Guest, pid: number): Failure {
   return failure(
     'outcome-unknown',
-    `process ${pid} was started in ${guestLabel(vm)}, but its end is unknown: ${failed.message}`,
+    `process ${pid} was started in ${guestLabel(vm)}, but its result is unknown: ${failed.message}`,
     {
-      hint: 'The guest was restarted, or its agent was. Check in the guest what the command has done',
+      hint: 'The guest or its agent was restarted. Check the effects of the command in the guest',
       details: {...failed.details, vmid: vm.vmid, node: vm.node, pid},
     },
   )

@@ -12,13 +12,13 @@ import {until} from '../../domain/time/until.js'
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
 
-/** The user's terminal in front of a console. */
+/** The user's terminal, as a console session uses it. */
 export interface ConsoleStreams {
   /** Switches the terminal to the console, until the returned function is called. */
   begin(): () => void
   /**
-   * Calls back with the user's input in pieces, and with undefined at its end, until the returned function is called. The next
-   * piece waits until the promise for the last one is settled.
+   * Calls back with each chunk of user input, and with undefined at the end, until the returned function is called. The
+   * next chunk waits until the previous promise settles.
    */
   onInput(take: (bytes: Uint8Array | undefined) => Promise<void>): () => void
   /** Writes output to the terminal. Returns a promise if there is too much to continue immediately. */
@@ -51,7 +51,7 @@ export class ConsoleService extends Service {
   private readonly consoles = this.pve.repository(ConsoleRepository)
 
   /**
-   * Opens the console of a running guest. Fails without opening it if there would be nothing to see.
+   * Opens the console of a running guest. Fails early if the guest has no usable console.
    * @param serial serial port, if the VM has several
    */
   openGuest(guest: Guest, serial?: string): ResultAsync<WaitingConsole, Failure> {
@@ -76,7 +76,9 @@ export class ConsoleService extends Service {
           ),
         )
       if (node.status === 'offline')
-        return failAsync('node-offline', `node ${name} is offline`, {hint: 'See the nodes: homelab proxmox node list'})
+        return failAsync('node-offline', `node ${name} is offline`, {
+          hint: 'To list the nodes: homelab proxmox node list',
+        })
       return this.consoles.openNode(name)
     })
   }
@@ -170,10 +172,13 @@ export class ConsoleService extends Service {
     }
   }
 
-  /** Determines why a session has ended. Consoles and lost connections end in the same way, so the console's task is checked. */
+  /**
+   * Determines why a session ended. A closed console and a lost connection look the same, so the console's task is
+   * checked.
+   */
   private async explainEnd({upid, what}: WaitingConsole, how: TerminalEnd): Promise<Result<ConsoleEnd, Failure>> {
-    const lost = failure('unreachable', `the connection to ${what} broke`, {
-      hint: 'Programs there keep running. To reconnect, run the command again',
+    const lost = failure('unreachable', `the connection to ${what} was lost`, {
+      hint: 'Programs in the console keep running. To reconnect, run the command again',
       details: {reason: 'lost'},
     })
     const read = readUpid(upid)
@@ -220,7 +225,7 @@ function notRunning(guest: Guest): Failure {
   const topic = topicOf(guest.type)
   return guest.template
     ? failure('refused', `${guestLabel(guest)} is a template and has no console`, {
-        hint: `Make a ${guestNoun(guest.type)} of it: homelab proxmox ${topic} create NAME ${shellWord(nameOf(guest))}`,
+        hint: `Create a ${guestNoun(guest.type)} from it: homelab proxmox ${topic} create NAME ${shellWord(nameOf(guest))}`,
         details: {reason: 'template'},
       })
     : failure('refused', `${guestLabel(guest)} is not running`, {
@@ -244,7 +249,7 @@ function noSerial(vm: Guest, port: string, pending: boolean, webUrl: string): Fa
 
 function wrongSerial(vm: Guest, port: string): Failure {
   return failure('refused', `${port} of ${guestLabel(vm)} is a hardware port, without a console`, {
-    hint: `Use a port of its own: homelab proxmox vm config set ${shellWord(nameOf(vm))} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`,
+    hint: `Add a virtual serial port: homelab proxmox vm config set ${shellWord(nameOf(vm))} ${port === 'serial0' ? 'serial1' : 'serial0'}=socket`,
     details: {reason: 'no-serial-port'},
   })
 }
@@ -252,7 +257,7 @@ function wrongSerial(vm: Guest, port: string): Failure {
 function noSuchNode(name: string, known: readonly string[]): Failure {
   const near = closest(name, known)
   return failure('not-found', `node "${name}" not found`, {
-    hint: `${near === undefined ? '' : `Did you mean ${near}? `}See the nodes: homelab proxmox node list`,
+    hint: `${near === undefined ? '' : `Did you mean ${near}? `}To list the nodes: homelab proxmox node list`,
   })
 }
 

@@ -9,7 +9,10 @@ import {AgentRepository} from '../../repositories/guest/agent.js'
 import {AgentService, type CommandEnd} from './agent.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
-/** Size of a piece that one request can send to a VM. In base64 and form encoding, it stays below the 64 KiB limit of older servers. */
+/**
+ * Size of the chunk that one request can send to a VM. After base64 and form encoding, it stays below the 64 KiB limit
+ * of older servers.
+ */
 export const PIECE_BYTES = 42 * 1024
 /** Maximum size of a file. It needs several hundred requests and some minutes; larger files are copied with SSH. */
 export const MAX_PUSH_BYTES = 16 * 1024 * 1024
@@ -38,10 +41,10 @@ export class GuestFileService extends Service {
    * @returns `refused` for more than 16 MiB, before anything is sent
    */
   push(vm: Guest, path: string, content: Uint8Array, waitOptions: WaitOptions): ResultAsync<PushedFile, Failure> {
-    if (content.length > MAX_PUSH_BYTES) return errAsync(tooLarge(vm, `what goes to ${path}`))
+    if (content.length > MAX_PUSH_BYTES) return errAsync(tooLarge(vm, `the content for ${path}`))
     const sha256 = createHash('sha256').update(content).digest('hex')
     const bytes = content.length
-    // Proxmox VE changes other paths on their way to the agent, but not those in a shell command.
+    // Proxmox VE mangles paths with special characters in `file-write` requests, but not in shell commands.
     if (bytes <= PIECE_BYTES && isPlainWord(path)) {
       return this.service
         .on(vm, (now) => this.agent.writeFile(now, path, base64(content)))
@@ -123,7 +126,10 @@ export function fileFailure(guest: Pick<Guest, 'name' | 'type' | 'vmid'>, path: 
   }
 
   if (/No space left|quota exceeded/i.test(said)) {
-    return failure('no-capacity', message, {hint: 'Make room in the guest', details: {reason: 'guest-full', path}})
+    return failure('no-capacity', message, {
+      hint: 'Free up disk space in the guest',
+      details: {reason: 'guest-full', path},
+    })
   }
 
   return failure('conflict', message, {details: {reason: 'file-not-opened', path}})
@@ -131,10 +137,14 @@ export function fileFailure(guest: Pick<Guest, 'name' | 'type' | 'vmid'>, path: 
 
 function scriptFailed(vm: Guest, [path = '']: readonly string[], {exitCode, stderr}: CommandEnd): Failure {
   if (exitCode === 90) {
-    return failure('not-supported', `${guestLabel(vm)} has no base64 or no sha256sum, which larger files need`, {
-      hint: `Copy it over SSH: homelab proxmox vm ip ${vm.name ?? vm.vmid} prints the address for scp`,
-      details: {reason: 'no-tools'},
-    })
+    return failure(
+      'not-supported',
+      `${guestLabel(vm)} lacks base64 or sha256sum, which are needed to copy larger files`,
+      {
+        hint: `Copy it over SSH: homelab proxmox vm ip ${vm.name ?? vm.vmid} prints the address for scp`,
+        details: {reason: 'no-tools'},
+      },
+    )
   }
 
   if (exitCode === 91) {

@@ -65,7 +65,7 @@ export class SnapshotCreateService extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly tasks = this.pve.service(TaskService)
 
-  /** Refuses what Proxmox VE would only refuse in its task. */
+  /** Plans a snapshot, and refuses in advance what would make the task fail. */
   plan(
     listed: Guest,
     request: SnapshotRequest,
@@ -167,14 +167,14 @@ export class SnapshotCreateService extends Service {
     const cannot = `the memory of ${guestLabel(guest)} cannot be stored on "${storage}"`
     if (state === undefined || !state.enabled || !state.active) {
       return failure('refused', `${cannot}, which is not available on node ${guest.node}`, {
-        hint: `Leave out --ram, or name another one: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
+        hint: `Omit --ram, or choose another storage: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
         details: {...details, reason: 'storage-not-on-node'},
       })
     }
 
     return state.freeBytes !== undefined && state.freeBytes < memory
       ? failure('no-capacity', `${cannot}: needs ${formatSize(memory)}, free ${formatSize(state.freeBytes)}`, {
-          hint: `Leave out --ram, make room, or name another one: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
+          hint: `Omit --ram, free up space, or choose another storage: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
           details: {...details, reason: 'storage-full', neededBytes: memory, freeBytes: state.freeBytes},
         })
       : undefined
@@ -201,7 +201,7 @@ function withRemains(guest: Guest, name: string, failed: Failure, {snapshots}: S
   if (left?.snapState === undefined) return failed
   return {
     ...failed,
-    hint: `An incomplete snapshot is left. If the guest is locked, unlock it: ${unlockCommand(guest)}; then delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)} --force${failed.hint === undefined ? '' : `. ${failed.hint}`}`,
+    hint: `An incomplete snapshot remains. If the guest is locked, unlock it: ${unlockCommand(guest)}; then delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)} --force${failed.hint === undefined ? '' : `. ${failed.hint}`}`,
     details: {...failed.details, snapshot: name, snapState: left.snapState},
   }
 }

@@ -160,7 +160,7 @@ export class SnapshotDeleteService extends Service {
     const lock = after.value.config['lock']
     if (task.isErr()) return err(withRemedy(guest, name, task.error, left, lock, force))
     if (left === undefined) return ok(task.value)
-    const failed = failure('task-failed', `${what}: the task succeeded, but it still exists`, {
+    const failed = failure('task-failed', `${what}: the task succeeded, but the snapshot still exists`, {
       upid: sent.value,
       details: {reason: 'snapshot-left'},
     })
@@ -184,7 +184,7 @@ function has({snapshots}: SnapshotSet, name: string): boolean {
 function afterSome(failed: Failure, deleted: readonly string[]): Failure {
   return {
     ...failed,
-    message: `${failed.message} (deleted before: ${deleted.join(', ')})`,
+    message: `${failed.message} (already deleted: ${deleted.join(', ')})`,
     details: {...failed.details, deleted: [...deleted]},
   }
 }
@@ -202,7 +202,7 @@ function withRemedy(
   const steps = [
     ...(lock === undefined
       ? []
-      : [`The guest is still locked (${String(lock)}); once nothing works on it: ${unlockCommand(guest)}`]),
+      : [`The guest is still locked (${String(lock)}); once no task is using it: ${unlockCommand(guest)}`]),
     ...(left === undefined || forced ? [] : [`To remove it from the configuration anyway: ${again}`]),
   ]
   return {

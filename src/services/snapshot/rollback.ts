@@ -25,7 +25,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
 const POLL_MS = 500
-/** How often to check whether the server starts the guest, before we start it ourselves. */
+/** How many times to check whether the server starts the guest, before we start it ourselves. */
 const QUIET_LOOKS = 4
 
 export interface RollbackPreview {
@@ -135,7 +135,10 @@ export class SnapshotRollbackService extends Service {
       }))
   }
 
-  /** The limits of the storages that the snapshot's disks are on. Storages that may not be seen are left to the server's own checks. */
+  /**
+   * Checks that the storages of the snapshot's disks allow the rollback. Storages that the login may not see are left
+   * to the server's own checks.
+   */
   private async storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
     const {snapshots, storages} = this
     const [read, states] = await Promise.all([snapshots.config(guest, target.name), storages.list(guest.node)])
@@ -150,7 +153,7 @@ export class SnapshotRollbackService extends Service {
         'refused',
         `${guestLabel(guest)} cannot be rolled back to ${target.name}: the storage of ${away.key}, "${away.storage}", is not available on node ${guest.node}`,
         {
-          hint: 'See which storages the node has: homelab proxmox storage list',
+          hint: 'To list the storages: homelab proxmox storage list',
           details: {reason: 'storage-not-on-node', vmid: guest.vmid, node: guest.node, storage: away.storage},
         },
       )
@@ -182,9 +185,11 @@ export class SnapshotRollbackService extends Service {
       ...(lock === undefined
         ? []
         : [
-            `It is locked (${String(lock)}) and its disks may be inconsistent. Run: homelab proxmox ${tool} unlock ${guest.vmid}, then roll back again`,
+            `The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: homelab proxmox ${tool} unlock ${guest.vmid}, then roll back again`,
           ]),
-      ...(stopped ? [`It was stopped for this: homelab proxmox ${tool} start ${guest.vmid}`] : []),
+      ...(stopped
+        ? [`The guest was stopped for the rollback. To start it: homelab proxmox ${tool} start ${guest.vmid}`]
+        : []),
     ]
     return {
       ...failed,

@@ -25,6 +25,10 @@ export interface SnapshotState {
   readonly set: SnapshotSet
 }
 
+/**
+ * Reads a guest's configuration, status and snapshots, and follows a migrated guest. Fails with `not-found` if the
+ * guest was deleted, or if an API request fails.
+ */
 export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Failure> {
   const guests = pve.repository(GuestRepository)
   const snapshots = pve.repository(SnapshotRepository)
@@ -35,12 +39,18 @@ export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Fail
   )
 }
 
-/** The snapshots of a guest, which may have moved to another node since it was looked up. */
+/**
+ * Lists the snapshots of a guest, and follows a migrated guest. Fails with `not-found` if the guest was deleted, or if
+ * an API request fails.
+ */
 export function snapshotsOf(pve: Pve, guest: Guest): ResultAsync<SnapshotSet, Failure> {
   return following(pve.repository(Inventory), guest, (at) => pve.repository(SnapshotRepository).list(at))
 }
 
-/** Starts a task for a guest, which may have moved to another node since it was looked up; returns the UPID. */
+/**
+ * Starts a task for a guest and returns the UPID; follows a migrated guest. Fails with `not-found` if the guest was
+ * deleted, or like `startTask`.
+ */
 export async function startGuestTask(
   pve: Pve,
   guest: Guest,

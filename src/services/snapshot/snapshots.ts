@@ -26,7 +26,9 @@ export interface SnapshotDetails {
   readonly config: ConfigValues
 }
 
-/** Keys that describe a snapshot or a moment instead of the guest's configuration, so they always differ. */
+/**
+ * Keys that describe the snapshot itself, not the guest's configuration. They always differ, so comparisons skip them.
+ */
 const OF_THE_MOMENT = new Set([
   'description',
   'lock',

@@ -34,7 +34,7 @@ export interface StorageSecrets {
 
 /** A new storage as `--dry-run` prints it. */
 export interface AdditionPreview {
-  /** `none`: it exists with these settings. */
+  /** `none` means that the storage already exists with these settings. */
   readonly action: 'add' | 'none'
   readonly storage: string
   readonly type: string
@@ -163,7 +163,7 @@ export class StorageChangeService extends Service {
       repeatedIfLost(() =>
         this.definitions.set(storage, {parameters: {...values, ...hidden}, remove, ...defined({digest})}),
       ).orElse((failed) => {
-        // If the answer was lost, the configuration shows whether the storage was changed; secrets it does not show.
+        // If the response was lost, the configuration shows whether the storage was changed. It does not show secrets.
         if (failed.kind !== 'outcome-unknown' || !hasChanges({remove, values})) return errAsync(failed)
         return this.compare(storage, {remove, values})
           .andThen((left) => (hasChanges(left) ? errAsync(failed) : okAsync(undefined)))
@@ -219,7 +219,7 @@ export class StorageChangeService extends Service {
       gates.push({what: 'content "import"', since: '8.3'})
     return gates.reduce<ResultAsync<void, Failure>>(
       (before, {since, what}) =>
-        before.andThen(() => this.releases.require(what, since, 'Leave this option out on this server')),
+        before.andThen(() => this.releases.require(what, since, 'Omit this option on this server')),
       okAsync(undefined),
     )
   }
@@ -250,7 +250,7 @@ function membersFrom(
     : err({...nodeNotFound(wrong, nodes), details: {field: 'nodes', node: wrong}})
 }
 
-/** LVM on a LUN needs the storage of that LUN. */
+/** Checks that the storage named by `--base` exists. LVM on an iSCSI LUN needs it. */
 function baseProblem(values: StorageValues, definitions: readonly StorageDefinition[]): Result<void, Failure> {
   const [base] = String(values['base'] ?? '').split(':')
   if (base === undefined || base === '' || definitions.some(({storage}) => storage === base)) return ok(undefined)
@@ -305,7 +305,7 @@ function isSet(definition: StorageDefinition, option: string): boolean {
     case 'shared':
       return definition.shared
     default:
-      // No answer shows whether there is a secret.
+      // The API never shows whether a secret is set, so assume that it is.
       return (
         definition.options[option] !== undefined || (storageTypeOf(definition.type)?.secret.includes(option) ?? false)
       )

@@ -48,7 +48,7 @@ export type RemovalPreview = StorageRemoval & {readonly action: 'remove'}
 
 export type RemovedStorage = Omit<StorageRemoval, 'unknown' | 'unseen'> & TaskResult & {readonly changed: true}
 
-/** Free texts, which may look like the id of a volume. */
+/** Keys with free text, which could be mistaken for a volume ID. */
 const FREE_TEXT: ReadonlySet<string> = new Set(['args', 'description', 'hostname', 'name', 'searchdomain', 'tags'])
 
 /** Removes storages from the configuration. Proxmox VE does not check whether a storage is used. */

@@ -14,14 +14,14 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 
-/** `partly`: on some of its nodes. `unknown`: on none, or its nodes are offline. */
+/** `partly`: available on some of its nodes. `unknown`: available on none, or its nodes are offline. */
 export type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
 
 interface StorageFacts extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   readonly status: StorageStatus
   readonly totalBytes?: number
   readonly usedBytes?: number
-  /** 0..1 */
+  /** Used space as a fraction from 0 to 1. */
   readonly usedFraction?: number
 }
 
@@ -108,7 +108,7 @@ export class StorageService extends Service {
     )
   }
 
-  /** Asks each node, which tries to activate the storage. */
+  /** Reads the state of a storage from each node. This makes the node try to activate the storage. */
   async states(
     definition: StorageDefinition,
     {nodes}: Pick<ClusterResources, 'nodes'>,
@@ -139,7 +139,7 @@ export class StorageService extends Service {
     {
       readonly volumes: VolumeRow[]
       readonly failed: readonly Failure[]
-      /** Places whose contents are missing, because their nodes are offline. */
+      /** Storages whose contents are missing, because their nodes are offline. */
       readonly offline: readonly StoragePlace[]
     },
     Failure
@@ -205,7 +205,10 @@ export class StorageService extends Service {
     })
   }
 
-  /** Only a request that needs the storage returns the reason. */
+  /**
+   * Finds out why a storage is inactive. The server only gives the reason in response to a request that uses the
+   * storage.
+   */
   private whyInactive(storage: string, node: string): ResultAsync<StorageOnNode, Failure> {
     return this.nodeStorages
       .volumes(node, storage)
@@ -345,7 +348,7 @@ function byName(a: {readonly storage: string}, b: {readonly storage: string}): n
   return naturalOrder(a.storage, b.storage)
 }
 
-/** The storage with that name. */
+/** Finds a storage by name. Fails with `not-found` if there is none. */
 export function definitionOf(name: string, all: readonly StorageDefinition[]): Result<StorageDefinition, Failure> {
   const found = all.find(({storage}) => storage === name)
   return found === undefined ? err(unknownStorage(name, all) as Failure) : ok(found)

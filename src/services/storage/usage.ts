@@ -14,9 +14,9 @@ import {Service} from '../service.js'
 
 export interface VolumeSum {
   readonly count: number
-  /** The size that guests see, or of the files; thin disks and deduplicated backups use less. */
+  /** The size of the files, or the disk size that guests see. Thin disks and deduplicated backups use less. */
   readonly sizeBytes: number
-  /** Absent if it is unknown for one of them. */
+  /** Absent if the used space of any volume is unknown. */
   readonly usedBytes?: number
 }
 
@@ -30,7 +30,7 @@ export interface StorageUsage {
   readonly totalBytes?: number
   readonly usedBytes?: number
   readonly freeBytes?: number
-  /** 0..1 */
+  /** Used space as a fraction from 0 to 1. */
   readonly usedFraction?: number
   /** By content type: `images`, `rootdir`, `iso`, …; absent if they could not be listed. */
   readonly volumes?: Readonly<Record<string, VolumeSum>>

@@ -10,7 +10,9 @@ import {meaningOf, type Meaning} from '../../repositories/failure-rules.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
 const LOG_LINES_ON_FAILURE = 10
-/** Reasons that only say that the cause is elsewhere; the first two are still better than nothing. */
+/**
+ * Generic reasons that only point to another cause. The first two are still reported if nothing more specific is found.
+ */
 const VAGUE: ReadonlySet<string> = new Set(['program-failed', 'qemu-start-failed'])
 const SAYS_NOTHING: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
 
@@ -38,7 +40,7 @@ export function taskFailure(
   const {node = '', type: taskType = ''} = parseUpid(upid) ?? {}
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
   return failure(kind, `${what} failed: ${cause === undefined ? said : `${asClause(cause)} (${said})`}`, {
-    hint: [hint, `For the whole log: homelab proxmox task log ${shellWord(upid)}`].filter(Boolean).join('. '),
+    hint: [hint, `For the full log: homelab proxmox task log ${shellWord(upid)}`].filter(Boolean).join('. '),
     upid,
     taskLog: log.slice(-LOG_LINES_ON_FAILURE),
     details: {...details, exitStatus, durationSeconds},
@@ -62,7 +64,7 @@ function asClause(sentence: string): string {
   return sentence.replace(/\.$/, '').replace(/^[A-Z](?=[a-z ])/, (letter) => letter.toLowerCase())
 }
 
-/** The known causes, that of the exit status first. */
+/** Returns the known causes of a failure, starting with the one in the exit status. */
 export function causesOf(
   task: TaskSummary,
   lines: readonly LogLine[],
@@ -81,7 +83,7 @@ export function causesOf(
       taskType,
       ...(guest !== undefined && {guest}),
     })
-    // Once per guest.
+    // Report each cause once per guest.
     const key = `${details.reason} ${vmid ?? ''}`
     if (cause !== undefined && !found.has(key)) found.set(key, {...cause, ...(line !== undefined && {line})})
   }

@@ -32,7 +32,7 @@ export interface TaskOverview {
   readonly tasks: TaskSummary[]
   /** Nodes whose tasks are missing. */
   readonly missing: readonly {readonly node: string; readonly reason: string}[]
-  /** Nodes without Sys.Audit, where only the user's own tasks are listed. */
+  /** Nodes on which the login lacks Sys.Audit, so that only its own tasks are listed. */
   readonly ownOnly: readonly string[]
 }
 
@@ -48,7 +48,7 @@ export class TaskListService extends Service {
   private readonly access = this.pve.repository(AccessRepository)
   private readonly limit = new NodeLimit()
 
-  /** A node that is offline is a failure only if it was named. */
+  /** Lists tasks. An offline node is only a failure if the query names it. */
   list(query: TaskQuery): ResultAsync<TaskOverview, Failure> {
     return ResultAsync.combine([
       this.nodesOf(query.nodes),
@@ -127,7 +127,7 @@ export class TaskListService extends Service {
     const filter: TaskFilter = {limit, ...defined({vmid, type, user, since, until})}
     if (states.length === 0) return this.taskList.list(node, {...filter, source: 'all'})
     const endings = states.flatMap((state) => (state === 'running' ? [] : ENDINGS[state]))
-    // This order misses no task that ends between the two requests.
+    // Read the running tasks first, so that a task that ends between the two requests is not missed.
     const running = states.includes('running') ? await this.taskList.list(node, {...filter, source: 'active'}) : ok([])
     if (running.isErr() || endings.length === 0) return running
     const ended = await this.taskList.list(node, {...filter, source: 'archive', endings})

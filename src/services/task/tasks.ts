@@ -14,7 +14,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
-/** Failures of a request about a task that say nothing about the task. */
+/** Temporary failures of a status request. They do not mean that the task has failed. */
 const PASSING: ReadonlySet<Failure['kind']> = new Set([
   'node-offline',
   'outcome-unknown',
@@ -35,7 +35,7 @@ export type StoppedTask = StopPreview & TaskResult
 /** Without a terminal, the log is read only this often, to save requests. */
 const POLLS_PER_LOG = 8
 
-/** What a kind of task needs beyond the usual wait. */
+/** Hooks that customize the wait for one kind of task. */
 export interface TaskObserver {
   /** The progress in the log so far. */
   readonly stepOf?: (lines: readonly string[]) => Step | undefined

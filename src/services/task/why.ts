@@ -11,13 +11,13 @@ import {TaskListService} from './list.js'
 import {TaskService} from './tasks.js'
 
 export interface TaskExplanation extends TaskSummary {
-  /** The current state of its guest. */
+  /** The current state of the task's guest. */
   readonly guest?: AffectedGuest
   /** Errors and warnings in the log. */
   readonly lines: readonly LogLine[]
   /** Known causes, the most likely first. */
   readonly causes: readonly (TaskCause & {readonly line?: number})[]
-  /** The next command. */
+  /** The command to run next. */
   readonly next?: string
 }
 

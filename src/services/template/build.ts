@@ -35,7 +35,7 @@ export interface BuiltTemplate extends MadeTemplate {
   readonly serves: readonly string[]
 }
 
-/** The JSON output of `--dry-run`. Released fields keep their meaning. */
+/** The JSON output of `--dry-run`. Do not change the meaning of released fields. */
 export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 'node' | 'placement' | 'serves'> {
   /** A VMID that is free now, but not reserved. */
   readonly vmid: number
@@ -50,12 +50,15 @@ export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 
 type ServingTemplate = PlacedTemplate & {readonly serves: readonly string[]}
 type TemplatePlan = Plan<TemplatePreview, BuiltTemplate>
 
-/** Refuses releases that cannot build templates, before anything else is checked. */
+/**
+ * Fails with `not-supported` if the server is older than 8.4 and cannot build templates from images, or if reading the
+ * version fails.
+ */
 export function requireImport(releases: ReleaseGate): ResultAsync<void, Failure> {
   return releases.require(
     'building a template from an image',
     '8.4',
-    'Make one in a shell on a node: qm create, qm importdisk, qm template',
+    'Build the template in a shell on a node: qm create, qm importdisk, qm template',
   )
 }
 
@@ -65,7 +68,7 @@ export class TemplateBuildService extends Service {
   private readonly checksums = this.pve.service(PublishedChecksums)
   private readonly maker = this.pve.service(TemplateMaker)
 
-  /** A plan for each template, if all of them can be built. */
+  /** Returns one plan per template. Fails if any of the templates cannot be built. */
   plan(request: TemplateBuildRequest, signal?: AbortSignal): ResultAsync<TemplatePlan[], Failure> {
     const {checksum, image, name, nodes} = request
     return checkGuestName(name)

@@ -25,7 +25,7 @@ export class TemplateService extends Service {
   private readonly snapshots = this.pve.repository(SnapshotRepository)
   private readonly tasks = this.pve.service(TaskService)
 
-  /** A template needs a stopped guest without snapshots; the change cannot be undone. */
+  /** Plans the conversion, which cannot be undone. The guest must be stopped and have no snapshots. */
   plan(listed: Guest): ResultAsync<Plan<TemplatePreview, GuestChange>, Failure> {
     if (listed.template) {
       return okAsync(

@@ -88,7 +88,7 @@ export class TemplateMaker extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly files = this.pve.service(VolumeFileService)
 
-  /** Finds everything that the server would refuse later. Sends only GET requests. */
+  /** Validates a template build and chooses its node, with GET requests only. */
   prepare(order: TemplateRequest): ResultAsync<PlacedTemplate, Failure> {
     const {checksum, hardware, image, imageStorage, layers, name, node} = order
     const {cpu, firmware, osType, user} = image
@@ -180,7 +180,7 @@ export class TemplateMaker extends Service {
               files.delete('import', fileFrom(file, {storage, shared: false, nodes: [node]}), options),
             )
       })
-      if (deleted.isErr()) warnings.push(`${source.volume} is left on ${node}: ${deleted.error.message}`)
+      if (deleted.isErr()) warnings.push(`${source.volume} remains on ${node}: ${deleted.error.message}`)
     }
 
     return warnings
@@ -197,7 +197,10 @@ export class TemplateMaker extends Service {
     return (await this.verify(vm, storage)).map(() => converted.value.task)
   }
 
-  /** A successful task does not prove that everything is there (docs/proxmox/tasks.md, "Results"). */
+  /**
+   * Verifies the finished template, because a successful task does not prove that it is complete
+   * (docs/proxmox/tasks.md, "Results").
+   */
   private async verify(vm: FreshGuest, storage: string): Promise<Result<void, Failure>> {
     const {guests, storages} = this
     const read = await guests.config(vm)

@@ -62,7 +62,7 @@ export interface RefreshPreview extends TemplateFacts {
 
 type RefreshPlan = Plan<RefreshPreview, RefreshedTemplate>
 
-/** A template that may have been built here, and its configuration. */
+/** A template that `template build` may have created, and its configuration. */
 export interface FoundTemplate {
   readonly guest: Guest
   readonly read: Result<BuiltHere, Failure>
@@ -255,9 +255,9 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
       ? 'it was not built by homelab proxmox template build'
       : provenance.replacedAt === undefined
         ? `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
-        : 'a newer one has replaced it'
+        : 'a newer template has replaced it'
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
-    hint: 'Build another one: homelab proxmox template build IMAGE --name NAME',
+    hint: 'Build a new template: homelab proxmox template build IMAGE --name NAME',
     details: {reason: NOT_OURS, vmid, node: guest.node},
   })
 }

@@ -133,7 +133,7 @@ export class TemplateReplacement extends Service {
 export function datedName(name: string, builtAt: string, guests: readonly Pick<Guest, 'name'>[]): string {
   const date = builtAt.slice(0, 10).replaceAll('-', '')
   const last = name.slice(name.lastIndexOf('.') + 1)
-  // A label of a name has at most 63 characters.
+  // A DNS label has at most 63 characters.
   const stem = (last.length > 50 ? name.slice(0, 50 - last.length) : name).replace(/(?<!-)-+$/, '')
   const taken = new Set(guests.map((guest) => guest.name))
   let desired = `${stem}-${date}`

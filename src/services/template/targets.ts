@@ -24,9 +24,10 @@ interface Wish {
 }
 
 /**
- * Plans a template for each node, on the storage that is the node's default. Nodes whose disks are on the same shared storage get
- * a common one.
- * @returns `not-found` or `node-offline` for a requested node; `usage` or `refused` if a node has no suitable storage
+ * Plans one template per node, on the node's default storage. Nodes that use the same shared storage share one
+ * template.
+ * Fails with `not-found` or `node-offline` for a requested node, and with `usage` or `refused` if a node has no
+ * suitable storage.
  */
 export function buildTargets(request: Wish, resources: ClusterResources): Result<BuildTarget[], Failure> {
   const {imageStorage, layers, name} = request

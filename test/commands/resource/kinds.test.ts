@@ -65,7 +65,11 @@ describe('the cluster-wide resource kinds', () => {
     ['is not a path for permissions', 'kind: acl, name: /nosuch, users: {ann@pve: PVEAdmin}'],
     ['pool away does not exist', 'kind: pool, name: away/inner'],
     ['is still used by guest 103', 'kind: pool, name: lab, absent: true'],
-    ['is still named by pool', 'kind: storage, name: smb, absent: true', 'kind: pool, name: home/media, storages: smb'],
+    [
+      'is still referenced by pool',
+      'kind: storage, name: smb, absent: true',
+      'kind: pool, name: home/media, storages: smb',
+    ],
     ['is still used by git', 'kind: storage, name: nas, absent: true'],
     ['can only be set when', 'kind: storage, name: smb, server: other.lan'],
     ['is required for the type nfs', 'kind: storage, name: new, type: nfs, server: nas.lan'],

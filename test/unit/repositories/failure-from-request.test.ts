@@ -440,7 +440,7 @@ describe('failureFromRequest', () => {
       const failed = refused(596, 'Broken pipe', undefined, 'get', path)
       expect(failed).to.deep.include({
         kind: 'unreachable',
-        message: 'Cannot clone VM 100: node pve1 broke off its answer (596 Broken pipe)',
+        message: 'Cannot clone VM 100: node pve1 closed the connection during its response (596 Broken pipe)',
       })
       expect(isBrokenOff(failed)).to.equal(true)
       expect(isBrokenOff(refused(596, 'Broken pipe', undefined, 'post', path))).to.equal(true)
@@ -531,7 +531,7 @@ describe('failureFromRequest', () => {
     it('knows that a file that was not sent to its end was not stored', () => {
       const broken = translate({kind: 'unfinished', reason: 'reset', sentBytes: 1000})
       expect(broken).to.include({kind: 'unreachable'})
-      expect(broken.message).to.include('after 1000 bytes, so nothing of it was stored')
+      expect(broken.message).to.include('after 1000 bytes, so nothing was stored')
       const silent = translate({kind: 'unfinished', reason: 'timeout', sentBytes: 1000})
       expect(silent.message).to.include('stopped accepting data')
       expect(translate({kind: 'source', detail: 'it is shorter'}).message).to.include(

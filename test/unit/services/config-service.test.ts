@@ -106,7 +106,7 @@ describe('changing a configuration', () => {
     const long = 'x'.repeat(61)
     for (const [before, after, words] of [
       [{}, {cores: 4}, 'cores: 4 is new'],
-      [{cores: 4}, {}, 'cores is gone'],
+      [{cores: 4}, {}, 'cores was removed'],
       [{description: 'a\nb'}, {description: long}, `description: a… -> ${long.slice(0, 60)}…`],
       [{description: 'a'}, {description: long.slice(1)}, `description: a -> ${long.slice(1)}`],
     ]) {

@@ -38,7 +38,7 @@ describe('placing a disk', () => {
 
   for (const [version, options, outcome] of [
     ['7.1.2', {}, 'importing a volume as a disk requires Proxmox VE 7.2'],
-    ['7.4.17', {}, 'a storage with files to import requires Proxmox VE 8.2'],
+    ['7.4.17', {}, 'a storage for import files requires Proxmox VE 8.2'],
     ['8.3.1', {workingStorage: 'files'}, '--working-storage requires Proxmox VE 8.4'],
     ['8.2.4', {}, 'planned'],
     ['9.2.1', {workingStorage: 'files'}, 'planned'],

@@ -28,6 +28,6 @@ describe('the failure of a task', () => {
     const failed = failureOf('it broke', 'one', 'two')
     expect(failed.message).to.equal('migration of web failed: it broke')
     expect(failed.taskLog).to.deep.equal(['one', 'two', 'TASK ERROR: it broke'])
-    expect(failed.hint).to.match(/^For the whole log: homelab proxmox task log '?UPID:/)
+    expect(failed.hint).to.match(/^For the full log: homelab proxmox task log '?UPID:/)
   })
 })

@@ -140,7 +140,7 @@ describe('creating VMs', () => {
     downloads.facts.callsFake(() => errAsync(failure('unexpected', 'the web is down')))
     const made = (await create(fromUrl))._unsafeUnwrap()
     expect(made.source).to.include({downloaded: false})
-    expect(made.warnings?.[0]).to.contain('without a comparison')
+    expect(made.warnings?.[0]).to.contain('without checking')
     sinon.assert.notCalled(downloads.start)
   })
 
@@ -175,7 +175,7 @@ describe('creating VMs', () => {
     ])
     const failed = (await service.plan([{request: requested, count: 5}]))._unsafeUnwrapErr()
     expect(failed.kind).to.equal('no-capacity')
-    expect(failed.message).to.match(/^there is only room for 4 of 5: /)
+    expect(failed.message).to.match(/^only 4 of 5 guests can be placed: /)
     sinon.assert.notCalled(creations.create)
   })
 

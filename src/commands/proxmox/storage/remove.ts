@@ -2,6 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {carryOut} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
+import {counted} from '../../../domain/text/lines.js'
 import {StorageRemovalService, type RemovedStorage} from '../../../services/storage/remove.js'
 
 export default class StorageRemove extends BaseCommand {
@@ -39,6 +40,6 @@ Unless you pass --force, the command refuses to remove a storage that is in use.
 }
 
 function keptText({stays}: Pick<RemovedStorage, 'stays'>): string {
-  const types = Object.entries(stays).map(([type, count]) => `${type} ${count}`)
-  return types.length === 0 ? 'no contents found' : `contents that are kept: ${types.join(', ')}`
+  const types = Object.entries(stays).map(([type, count]) => `${counted(count, 'volume')} of type ${type}`)
+  return types.length === 0 ? 'no contents found' : `its data is not deleted (${types.join(', ')})`
 }

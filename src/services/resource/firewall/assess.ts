@@ -19,6 +19,11 @@ const NEW_GUEST = {base: '/nodes/{node}/qemu/{vmid}/firewall', values: {node: 'n
 /** Proxmox VE accepts other keys in a rule that inserts a security group, but does not store them (`format_rules`). */
 const GROUP_RULE_KEYS: ReadonlySet<string> = new Set(['action', 'comment', 'enable', 'iface', 'type'])
 
+/**
+ * Checks a firewall change. Invalid changes are returned as refusals.
+ * Fails with `node-offline`, `ambiguous-name` or `permission` if the owner cannot be looked up, or if an API request
+ * fails.
+ */
 export function assessFirewall(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {action, id, keys, settings} = change
   const {changes, reader} = context
@@ -29,7 +34,7 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     }
 
     const owner = yield* findOwner(reader, id)
-    // The node itself is refused if it does not exist.
+    // A missing node is reported by the assessment of the node resource.
     if (owner === undefined && id.startsWith('node/')) return ok({})
     const steps = stepsOf(change, owner?.place ?? NEW_GUEST)
     const hasMacro = steps.some(({parameters}) => parameters['macro'] !== undefined)
@@ -42,7 +47,8 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     ]
     const references = yield* brokenReferences(change, context)
 
-    // The firewall of the cluster is switched off first and on last, so rules only matter if it is on before and afterwards.
+    // The cluster firewall is disabled first and enabled last, so rule changes can only cause a lockout if it is on
+    // both before and after.
     let isOn = false
     if (steps.some((step) => stepCanLockOut(step, true))) {
       const options = settingsFrom(yield* reader.object('/cluster/firewall/options'), () => true)
@@ -57,7 +63,7 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
   })
 }
 
-/** Why the server would reject a request, or would store something else than it was sent. */
+/** Why the server would reject a request, or would not store it as sent. */
 function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<string>): string[] {
   const {entry, id, method, parameters, place} = step
   if (method === 'delete') return []

@@ -30,7 +30,7 @@ export interface Owner {
   readonly items: readonly ItemType[]
 }
 
-/** The settings to read: by type, and by key where that saves a request. */
+/** Which settings to read. Selecting by type, and sometimes by key, saves requests. */
 interface Selection {
   hasType(type: ReturnType<typeof splitKey>['type']): boolean
   hasKey(key: string): boolean
@@ -38,13 +38,19 @@ interface Selection {
 
 const EVERYTHING: Selection = {hasType: () => true, hasKey: () => true}
 
-/** Stands for settings of unknown names. A patch that removes one of these, such as `ipsets: null`, concerns all of its type. */
+/**
+ * A placeholder for settings with any name. A patch that removes one of these, such as `ipsets: null`, affects all
+ * settings of that type.
+ */
 const ANY_SETTING = dictionary({'*': '', 'alias:*': '', 'group:*': '', 'ipset:*': '', [RULES]: ''})
 
 /** The path of each list of items, and the field with their names. */
 const LISTS = {alias: ['aliases', 'name'], ipset: ['ipset', 'name'], group: ['groups', 'group']} as const
 
-/** @returns undefined if the node or guest certainly does not exist */
+/**
+ * Finds the cluster, node or guest that a firewall belongs to; undefined if it does not exist.
+ * Fails with `node-offline`, `ambiguous-name` or `permission` if that cannot be determined, or if an API request fails.
+ */
 export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner | undefined, Failure> {
   const name = id.slice(id.indexOf('/') + 1)
   if (id === CLUSTER)
@@ -65,7 +71,10 @@ export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner 
   )
 }
 
-/** Lists the owners whose firewall has settings, or cannot be read. */
+/**
+ * Lists the owners whose firewall has settings or cannot be read. Fails only if the request for the nodes or guests
+ * fails.
+ */
 export function listFirewalls(reader: ClusterReader): ResultAsync<Listing, Failure> {
   return safeTry(async function* () {
     const nodes = yield* listNodes(reader)
@@ -81,7 +90,10 @@ export function listFirewalls(reader: ClusterReader): ResultAsync<Listing, Failu
   })
 }
 
-/** Sends one request for each part that is wanted, and one for each IP set and security group. */
+/**
+ * Reads a firewall, with one request for each wanted section, IP set and security group. Fails like `findOwner`, or if
+ * an API request fails.
+ */
 export function readFirewall(
   reader: ClusterReader,
   id: string,

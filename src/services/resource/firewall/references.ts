@@ -20,9 +20,9 @@ interface States {
 }
 
 /**
- * Finds references to aliases, IP sets and security groups that will not exist. Proxmox VE rejects a new rule with such a
- * reference, but lets anyone delete an item that is in use, and then silently skips its rules. Firewalls that the login cannot
- * read are not checked.
+ * Finds references to aliases, IP sets and security groups that will not exist. Proxmox VE rejects a new rule with such
+ * a reference, but lets anyone delete an item that is in use, and then silently skips its rules.
+ * Firewalls that the login cannot read are not checked. Fails only if `listFirewalls` fails.
  */
 export function brokenReferences(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {id, keys, settings} = change
@@ -35,7 +35,7 @@ export function brokenReferences(change: Change, context: PlanContext): ResultAs
     const warnings: string[] = []
     for (const {key, target} of newlyMissing(own, cluster).filter((missing) => keys.includes(missing.key))) {
       const message = `${nameOf(target)} does not exist`
-      const hint = 'Correct the name, or describe it in the files'
+      const hint = 'Correct the name, or define it in the files'
       // The server accepts a rule with a missing security group, so an export can contain one.
       if (splitKey(target).type === 'group') warnings.push(`${message}, so its rule has no effect`)
       else refusals.push({key, failure: failure('invalid-parameter', message, {hint})})

@@ -15,7 +15,11 @@ export function requestOf({pve}: ClusterReader, step: Step, extra: Parameters = 
   return pve.repository(EntryRepository).requestFor(entry, place, method, id, {...parameters, ...extra})
 }
 
-/** Changes several firewalls together, because their rules and items depend on each other. */
+/**
+ * Changes several firewalls together, because their rules and items depend on each other.
+ * Fails with `not-found` if an owner no longer exists, `digest-changed` if the rules changed since the plan,
+ * `interrupted`, or the failure of an API request.
+ */
 export function writeFirewalls(changes: readonly Change[], {reader, wait}: WriteContext): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const steps: Step[] = []

@@ -20,7 +20,11 @@ import {readState} from './read.js'
 /** Stands for the VMID of a guest that has none yet. */
 const ANY_VMID = 999_999_999
 
-/** Checks the creation of a guest, and all settings that it gets afterwards. */
+/**
+ * Checks the creation of a guest, and all settings that it gets afterwards.
+ * Fails with `refused` if there is no source for its disks, `invalid-parameter` for a container without `rootfs`, or
+ * like `nodeForBlank` and `previewFromSource`.
+ */
 export function assessCreation(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {emptyDisks = false, undoOf} = context
   const {document} = change.desired
@@ -69,7 +73,7 @@ export function rawLinesWarning({id}: Change, node: unknown): string {
   return `options.lxc cannot be set through the API, and will still differ. Add its lines to ${file} on ${place}`
 }
 
-/** The refusal for a guest whose settings are known, but whose data is not. */
+/** The refusal to create a guest that has settings but no source for its disks. */
 async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promise<Failure> {
   const vmid = vmidIn(change.id)
   const backup =
@@ -119,7 +123,7 @@ function settingRefusals(
   const explain = (cause: Failure): Failure => {
     const hint = cause.hint
       ?.replace(`set ${ANY_VMID}`, 'set VMID')
-      .replace(', or run on', ', or leave it out and later run on')
+      .replace(', or run on', ', or omit the setting and later run on')
     return hint === undefined ? cause : {...cause, hint}
   }
 

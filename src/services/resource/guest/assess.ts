@@ -32,14 +32,20 @@ import {configKeys, valueToSend} from './update.js'
 /** Storages whose volumes can only be raw. */
 const RAW_ONLY = /^(?:lvmthin|rbd|zfs|zfspool)$/
 
-/** Checks the update of an existing guest, with GET requests only. */
+/**
+ * Checks the update of an existing guest, with GET requests only. Impossible changes are returned as refusals. Fails
+ * like `requireGuest`, or if an API request fails.
+ */
 export function assessUpdate(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   return requireGuest(context.reader, change.id)
     .andThen((guest) => readState(context.reader, guest))
     .andThen((state) => assessAgainst(state, change, context))
 }
 
-/** Checks a change against a configuration, which can also be that of a guest that does not exist yet. */
+/**
+ * Checks a change against a configuration, which can be that of a guest that does not exist yet. Impossible changes are
+ * returned as refusals. Fails only if the guests cannot be listed.
+ */
 export function assessAgainst(
   state: GuestState,
   change: Change,
@@ -109,7 +115,7 @@ function impossible({keys, settings: after}: Change, {guest, settings: before}: 
     if (key === 'template' && after[key] !== '1')
       return refuse('a template cannot become a guest again', 'Create a full clone of it instead')
     if (guest.type === 'lxc' && isRemoved && /^(?:hostname|memory|rootfs)$/.test(key))
-      return refuse('cannot be removed from a container', 'Write a value, or leave out the key')
+      return refuse('cannot be removed from a container', 'Set a value, or omit the key')
     if (isProtected && isSlot(guest.type, key) && (isRemoved || (guest.type === 'lxc' && !isOnlyResized(key))))
       return refuse('cannot be changed while the guest is protected', 'Set protection: false')
     if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512))
@@ -140,7 +146,7 @@ function rootOnly({keys, settings}: Change, state: GuestState): Refusal[] {
     .map((key) => {
       const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
       const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
-      return {key, failure: failure('permission', 'only root@pam may change this, and not with a token', {hint})}
+      return {key, failure: failure('permission', 'only root@pam with a password may change this', {hint})}
     })
 }
 
@@ -163,7 +169,12 @@ async function storageRefusals(
   })
   if (checked.isErr()) return [{key, failure: checked.error}]
   if (wanted?.source !== 'request' || format === 'raw' || !RAW_ONLY.test(checked.value.type)) return []
-  return [{key, failure: failure('invalid-parameter', `${storage} has no ${format} disks`, {hint: 'Remove format'})}]
+  return [
+    {
+      key,
+      failure: failure('invalid-parameter', `${storage} does not support ${format} disks`, {hint: 'Remove format'}),
+    },
+  ]
 }
 
 async function referenceRefusals(
@@ -188,7 +199,10 @@ async function referenceRefusals(
   return refusals
 }
 
-/** Proxmox VE removes a deleted device from the boot order, so a file that still lists it could never be reached. */
+/**
+ * Refuses a boot order that lists a deleted device. Proxmox VE removes such a device from the order, so the guest would
+ * never match its file.
+ */
 function bootRefusals({desired, keys, settings}: Change, state: GuestState, others: readonly Refusal[]): Refusal[] {
   if (desired.patch(state.settings)['boot'] === undefined) return []
   const kept = others.map(({closest, key = ''}) => [key, closest ?? state.settings[key] ?? null] as const)
@@ -204,7 +218,7 @@ function bootRefusals({desired, keys, settings}: Change, state: GuestState, othe
 }
 
 function sideEffects({keys, secrets, settings}: Change, {guest, settings: before}: GuestState): string[] {
-  if (guest.type === 'lxc') return secrets.length === 0 ? [] : ['the password of a container only counts at creation']
+  if (guest.type === 'lxc') return secrets.length === 0 ? [] : ['the password of a container only applies at creation']
   const warnings: string[] = []
   const changesData = secrets.length > 0 || keys.some(isCloudInitKey)
   // The instance ID is a hash of the user and network data, which contain the name and the MAC addresses (qemu-server, Cloudinit.pm).

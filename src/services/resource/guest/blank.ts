@@ -18,7 +18,9 @@ import type {PlanContext, Refusal, WriteContext} from '../kind.js'
 import {creationServices, passwordOf, typeOf, waitsForOthers} from './create.js'
 import {archiveStorage, removeEmptyArchive, uploadEmptyArchive} from './empty-archive.js'
 
-/** The request for a new guest cannot contain these. `template=1` would set the flag without converting the disks. */
+/**
+ * True for settings that must be set after the creation. `template=1` would set the flag without converting the disks.
+ */
 const isSetLater = ([key, value]: readonly [string, unknown]) =>
   key === 'lxc' || key === 'state' || (key === 'template' && value === '1')
 
@@ -28,8 +30,10 @@ const NEED_SOURCE = ['checksum', 'download', 'linked', 'secureBoot', 'sshKeys', 
 const resourcesOf = ({pve}: ClusterReader) => pve.repository(Inventory).resources(undefined, 'all')
 
 /**
- * The node of a guest without a source. Without `node`, it is the one with the most free memory that has the guest's storages.
- * @returns `usage` if the document has keys that need a source
+ * Chooses the node for a guest without a source: `node`, or else the node with the most free memory that has the
+ * guest's storages.
+ * Fails with `usage` if the document has keys that need a source, `not-found` for an unknown node, and `node-offline`,
+ * `no-capacity` or `refused` if the guest cannot be placed.
  */
 export function nodeForBlank(change: Change, {reader}: PlanContext): ResultAsync<string, Failure> {
   const {desired, id, settings} = change
@@ -79,7 +83,8 @@ export async function missingFiles(change: Change, node: string, context: PlanCo
 
 /**
  * Creates a guest with empty disks and exactly the settings of its document, and leaves it marked as unfinished.
- * @returns its VMID
+ * Returns its VMID.
+ * Fails like `nodeForBlank` or `uploadEmptyArchive`, or with the failure of the creation, such as `task-failed`.
  */
 export function createBlank(change: Change, context: WriteContext): ResultAsync<number, Failure> {
   const {id, settings} = change
@@ -105,7 +110,7 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
   })
 }
 
-/** Takes back the settings that Proxmox VE has added to a new guest, or that the empty archive has required. */
+/** Reverts the settings that Proxmox VE added to a new guest, or that the empty archive required. */
 export function withoutAdditions(type: GuestType, desired: Pick<Desired, 'patch'>): Patch {
   const named = desired.patch({})
   const added = type === 'qemu' ? ['boot', 'machine', 'smbios1'] : ['ostype']

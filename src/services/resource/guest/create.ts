@@ -25,12 +25,14 @@ interface Order {
   plan(): ResultAsync<GuestCreatePlan, Failure>
 }
 
-/** Failures that can end when another resource of the run exists. */
+/** Failures that may be resolved once the run has created another resource. */
 const MISSING = new Set<Failure['kind']>(['no-capacity', 'not-found', 'refused'])
 
 /**
- * Checks the creation of a guest from a template, an image or another source.
- * @returns undefined if the checks need a resource that the same run creates first
+ * Checks the creation of a guest from a template, an image or another source. Returns undefined if the checks need a
+ * resource that the same run creates first.
+ * Fails like the checks of `vm create` and `lxc create`, e.g. with `usage`, `not-found`, `already-exists` or
+ * `no-capacity`.
  */
 export function previewFromSource(
   change: Change,
@@ -46,8 +48,9 @@ export function previewFromSource(
 }
 
 /**
- * Creates a guest as `vm create` or `lxc create` does, but leaves it stopped and marked as unfinished.
- * @returns its VMID
+ * Creates a guest as `vm create` or `lxc create` does, but leaves it stopped and marked as unfinished. Returns its
+ * VMID.
+ * Fails like `previewFromSource`, or with the failure of a creation step, such as `task-failed`.
  */
 export function createFromSource(change: Change, context: WriteContext): ResultAsync<number, Failure> {
   return orderOf(change, passwordOf(change, context), context)
@@ -56,7 +59,10 @@ export function createFromSource(change: Change, context: WriteContext): ResultA
     .map(({vmid}) => vmid)
 }
 
-/** Repeats the steps of `createFromSource` that follow its first request. */
+/**
+ * Repeats the steps of `createFromSource` that follow its first request. Fails with `conflict` if the guest was created
+ * from another source, or with the failure of a step.
+ */
 export function resumeFromSource(
   guest: Guest,
   mark: Unfinished,
@@ -69,7 +75,7 @@ export function resumeFromSource(
     .andThen((plan) => plan.apply(context.wait))
 }
 
-/** New services, because those of the plan remember the bridges of that time and the VMIDs that they have suggested. */
+/** Returns fresh services, because those of the plan have cached the bridges and the VMIDs that they suggested. */
 export function creationServices({described = [], reader}: PlanContext): Pve {
   const pve = reader.pve.fresh()
   // This includes guests with `absent: true`, whose files would otherwise refer to the new guest.
@@ -91,14 +97,14 @@ export function waitsForOthers(cause: Failure, needs: unknown, {changes}: PlanCo
     if ((kind === 'vm' || kind === 'lxc') && !isOn(document['isTemplate'])) return false
     return words.has(id) || words.has(String(document['name']))
   }
-  // A container template that does not exist yet is taken for a template file, which has no linked clones.
+  // A container template that does not exist yet is mistaken for a template file, which cannot have linked clones.
   const isMissing = MISSING.has(cause.kind) || cause.details?.['field'] === 'linked'
   return isMissing && changes.some(isNeeded)
 }
 
 export const typeOf = ({kind}: Change): GuestType => (kind === 'vm' ? 'qemu' : 'lxc')
 
-/** The secret of a guest that is created or finished. */
+/** The password for a guest that is being created or finished. */
 export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | undefined {
   const [password] = Object.values(secretsOf({...change, secrets: change.desired.secrets}))
   return password === undefined ? undefined : new Secret(password)
@@ -133,7 +139,7 @@ function orderOf({desired}: Change, password: Secret | undefined, context: PlanC
   })
 }
 
-/** The create commands suggest flags that `apply` does not have. */
+/** Removes hints about flags that the create commands have but `apply` does not. */
 function withoutFlags(cause: Failure): Failure {
   const hint = cause.hint?.replace(/,? or add --allow-duplicate$/, '')
   return hint === undefined ? cause : {...cause, hint}

@@ -26,7 +26,10 @@ const MAX_BACKUP_AGE_MS = 24 * 3_600_000
 
 const jobsOf = ({pve}: ClusterReader) => pve.service(DeleteService).guestJobs()
 
-/** Checks the deletion of a guest. It is refused if the guest is protected, or if data without a recent backup would be lost. */
+/**
+ * Checks the deletion of a guest. Fails with `conflict` if the VMID belongs to a guest with another name, `refused` if
+ * data without a recent backup would be lost, or like `DeleteService.plan`, e.g. with `protected`.
+ */
 export function assessDeletion(guest: Guest, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {reader} = context
   return safeTry(async function* () {
@@ -56,14 +59,17 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
   })
 }
 
-/** Deletes a guest. The checks are repeated, because the VMID may belong to another guest by now. */
+/**
+ * Deletes a guest after repeating the checks. Fails with `conflict` if the VMID now belongs to another guest, like
+ * `assessDeletion`, or with the failure of the deletion task.
+ */
 export function deleteGuest(guest: Guest, change: Change, context: WriteContext): ResultAsync<void, Failure> {
   const {changes, reader, wait} = context
   return safeTry(async function* () {
     const planned = changes.find((other) => keyOf(other) === keyOf(change))?.present?.settings ?? {}
     const now = change.present?.settings ?? {}
     if (JSON.stringify(planned) !== JSON.stringify(now) && !isSameGuest(guest.type, planned, now)) {
-      return fail('conflict', `VMID ${guest.vmid} belongs to another guest than in the plan`, {
+      return fail('conflict', `VMID ${guest.vmid} belongs to a different guest than when the plan was made`, {
         hint: 'Run the command again to see the new plan',
       })
     }
@@ -96,7 +102,10 @@ function planDeletion(guest: Guest, jobs: GuestJobs, pve: Pve) {
   return pve.service(DeleteService).plan(guest, {stopFirst: true, purge, unreferencedDisks: false}, jobs)
 }
 
-/** A file with `absent: true` can stay in the set for years, and Proxmox VE gives its VMID to the next new guest. */
+/**
+ * Checks that the guest has the name in its file. A file with `absent: true` can stay for years, while Proxmox VE
+ * reuses its VMID.
+ */
 function requireSameName(config: Config, {desired, id}: Change, {undoOf}: PlanContext) {
   const expected = desired.document['name']
   const name = config['name'] ?? config['hostname']

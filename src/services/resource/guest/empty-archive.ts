@@ -14,8 +14,8 @@ const NAME = 'homelab-empty.tar.gz'
 const CONTENT = 'H4sIAAAAAAACA+3BAQ0AAADCoPdPbQ43oAAAAAAAAAAAAIA3A5reHScAKAAA'
 
 /**
- * The storage of a node that receives the empty archive.
- * @returns `refused` if the node has no storage for container templates
+ * Chooses the storage on a node for the empty archive. Fails with `refused` if the node has no storage for container
+ * templates, or if an API request fails.
  */
 export function archiveStorage(pve: Pve, node: string): ResultAsync<string, Failure> {
   return pve
@@ -34,9 +34,10 @@ export function archiveStorage(pve: Pve, node: string): ResultAsync<string, Fail
 }
 
 /**
- * Uploads a container template without files, because Proxmox VE creates no container without a template. It accepts this one
- * with `ostype=unmanaged`, which skips all steps that need an operating system (pve-container, `LXC/Setup/Unmanaged.pm`).
- * @returns the volume ID
+ * Uploads an empty container template and returns its volume ID, because Proxmox VE cannot create a container without a
+ * template. It accepts this one with `ostype=unmanaged`, which skips all steps that need an operating system
+ * (pve-container, `LXC/Setup/Unmanaged.pm`).
+ * Fails like `archiveStorage`, or with the failure of the upload, such as `permission` or `no-capacity`.
  */
 export function uploadEmptyArchive(pve: Pve, node: string, wait: ApplyOptions): ResultAsync<string, Failure> {
   const bytes = Buffer.from(CONTENT, 'base64')
@@ -58,7 +59,10 @@ export function uploadEmptyArchive(pve: Pve, node: string, wait: ApplyOptions): 
   })
 }
 
-/** Removes the empty archive from a node, if it is there. Without the privilege for that, the archive stays with a warning. */
+/**
+ * Removes the empty archive from a node, if it is there. A missing privilege to delete it only causes a warning. Fails
+ * if listing or deleting fails for another reason.
+ */
 export function removeEmptyArchive(pve: Pve, node: string, wait: ApplyOptions): ResultAsync<void, Failure> {
   const files = pve.service(VolumeFileService)
   return safeTry(async function* () {

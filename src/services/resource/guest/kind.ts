@@ -42,7 +42,7 @@ function guestKind(type: GuestType): ResourceKind {
 export const VM_KIND = withLifecycle('qemu', guestKind('qemu'))
 export const CONTAINER_KIND = withLifecycle('lxc', guestKind('lxc'))
 
-/** What follows the VMID in the paths of the requests that change a guest's settings. */
+/** Matches the part after the VMID in the paths of requests that change a guest's settings. */
 const CHANGING = /^(?:config|move_disk|move_volume|resize|snapshot\/[^/]+\/rollback|template|unlink)?$/
 
 function touchedGuests(type: GuestType, {parameters, path}: EntryRequest): string[] {
@@ -62,10 +62,10 @@ function notesAbout(type: GuestType, {document, isAbsent}: Desired, {identity, s
     .filter((key) => document[key] !== undefined && !isDocument(document[key]))
     .map(
       (key) =>
-        `${key} was not compared, because this form only counts at creation. Write it as a map, as "export" does`,
+        `${key} was not compared, because this form only applies at creation. Write it as a map, as "export" does`,
     )
   if (node !== 'auto' && node !== identity['node'])
-    notes.push(`is on ${String(identity['node'])}, not on ${String(node)}; node only counts at creation`)
+    notes.push(`is on ${String(identity['node'])}, not on ${String(node)}; node only applies at creation`)
   if (diskSize !== undefined && mainDisk(type, settings) === undefined)
     notes.push('diskSize is not compared, because the boot disk is not known. Set the size under disks')
   return notes

@@ -52,7 +52,7 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
 
 const fresh = (context: WriteContext): WriteContext => ({...context, reader: context.reader.fresh()})
 
-/** The reader has already seen the guest, so this sends no request. */
+/** Returns the guest's marker. The reader has already cached the guest, so no request is sent. */
 function originOf(id: string, reader: ClusterReader) {
   return requireGuest(reader, id)
     .andThen((guest) => readState(reader, guest))
@@ -67,7 +67,10 @@ function withLifeState(resource: Resource, reader: ClusterReader): ResultAsync<R
   }))
 }
 
-/** The mark of an unfinished guest that a document can finish. An export cannot finish a clone, because it lacks the source. */
+/**
+ * Returns the marker of an unfinished guest if the document can finish it. An export cannot finish a clone, because it
+ * lacks the source.
+ */
 function markOf(id: string, desired: Desired, context: PlanContext): ResultAsync<Unfinished | undefined, Failure> {
   if (desired.isAbsent || context.undoOf !== undefined) return okAsync(undefined)
   return originOf(id, context.reader).map(({origin}) =>
@@ -81,7 +84,7 @@ function assess(kind: ResourceKind, change: Change, context: PlanContext): Resul
     const guest = yield* requireGuest(context.reader, change.id)
     if (change.action === 'delete') return assessDeletion(guest, change, context)
 
-    // Raw lines that a new container could not get must not stop the run that continues an interrupted one.
+    // A new container cannot get raw `lxc.*` lines through the API. That must not stop a run that resumes its creation.
     const isNew = change.isUnfinished === true || context.emptyDisks === true
     const lacksRawLines = isNew && change.keys.includes('lxc') && change.present?.settings['lxc'] === undefined
     const keys = change.keys.filter((key) => key !== 'state' && (key !== 'lxc' || !lacksRawLines))
@@ -114,7 +117,7 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
     }
 
     const state = change.keys.includes('state') ? change.settings['state'] : undefined
-    // A guest that is stopped first takes all changes at once.
+    // Shut down first, so that all changes apply immediately instead of becoming pending.
     if (state === 'stopped') yield* setPower('shutdown', guest, context)
     if (change.secrets.length > 0 || change.keys.some((key) => key !== 'state' && key !== 'lxc')) {
       const desired = {...change.desired, patch: (present: Settings) => writable(change.desired, present)}

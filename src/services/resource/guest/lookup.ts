@@ -17,7 +17,8 @@ export interface GuestIndex {
 
 /**
  * Lists the guests with their current names, states and locks. Use it through `reader.once`.
- * Only the VMIDs, nodes and pools in `/cluster/resources` are up to date, so each node is asked too.
+ * Only the VMIDs, nodes and pools in `/cluster/resources` are up to date, so each node is queried too. Fails only if
+ * the request for `/cluster/resources` fails.
  */
 export function guestIndex(reader: ClusterReader): ResultAsync<GuestIndex, Failure> {
   return indexOf(reader, () => true)
@@ -89,7 +90,7 @@ export function findGuest(
   })
 }
 
-/** Like `findGuest`, for a guest that must exist. @returns `not-found` otherwise */
+/** Like `findGuest`, but fails with `not-found` if the guest does not exist. */
 export function requireGuest(reader: ClusterReader, id: string): ResultAsync<Guest, Failure> {
   return findGuest(reader, id).andThen((guest) =>
     guest === undefined ? err(failure('not-found', `there is no guest ${id}`)) : ok(guest),

@@ -22,7 +22,10 @@ export function assessPower(guest: Guest, {keys, settings}: Change): Assessment 
   return guest.haState === undefined ? {} : {warnings: [`this also sets the state of its HA resource to ${haState}`]}
 }
 
-/** Starts a guest or shuts it down gracefully, and waits for that. Nothing is sent if it already has the state. */
+/**
+ * Starts a guest or shuts it down gracefully, and waits. Nothing is sent if it is already in that state. Fails like
+ * `PowerService.power`, e.g. with `task-failed`, `locked` or `timeout`.
+ */
 export function setPower(
   verb: 'shutdown' | 'start',
   guest: Guest,
@@ -31,7 +34,10 @@ export function setPower(
   return reader.pve.service(PowerService).power(verb, guest, {}, wait)
 }
 
-/** Reboots a running guest, which applies its pending changes, and waits until it runs again. A stopped guest stays stopped. */
+/**
+ * Reboots a running guest to apply its pending changes, and waits until it is running. A stopped guest stays stopped.
+ * Fails like `PowerService.power`, or with `timeout` or `interrupted` while waiting.
+ */
 export function restartGuest(guest: Guest, {reader: {pve}, wait}: WriteContext): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     if (guest.status === 'stopped') return ok(undefined)

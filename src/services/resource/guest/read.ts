@@ -19,7 +19,10 @@ import {findGuest, guestIndex} from './lookup.js'
 
 export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`
 
-/** Reads the configuration with one request, and the pending changes of a running guest with a second one. */
+/**
+ * Reads the configuration with one request, and the pending changes of a running guest with a second one. Fails only if
+ * one of these requests fails.
+ */
 export function readState(reader: ClusterReader, guest: Guest): ResultAsync<GuestState, Failure> {
   return safeTry(async function* () {
     const {lxc, ...answer} = yield* reader.object(`${guestPath(guest)}/config`)
@@ -51,6 +54,10 @@ export function readState(reader: ClusterReader, guest: Guest): ResultAsync<Gues
   })
 }
 
+/**
+ * Lists the VMIDs of one guest type. A missing VM.Audit privilege is reported as a gap. Fails only if `guestIndex`
+ * fails.
+ */
 export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<Listing, Failure> {
   return reader.once(guestIndex).map(async ({guests}) => {
     const visible = await reader.requireAudit('/vms', ['VM.Audit'], true)
@@ -59,7 +66,11 @@ export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<
   })
 }
 
-/** @returns `vmid-conflict` if a document names the VMID of a guest of the other type */
+/**
+ * Reads a guest as a resource; undefined if it does not exist.
+ * Fails with `vmid-conflict` if a document names the VMID of a guest of the other type, `permission` if its pool may be
+ * hidden, like `findGuest`, or if an API request fails.
+ */
 export function readGuest(
   reader: ClusterReader,
   type: GuestType,
@@ -94,6 +105,10 @@ export function readGuest(
   })
 }
 
+/**
+ * Returns the function that normalizes guest settings for comparison. Fails if the datacenter options cannot be read
+ * for a reason other than `permission`.
+ */
 export function guestComparer(reader: ClusterReader, type: GuestType): ResultAsync<Comparer, Failure> {
   const parameters = reader.api.parameters(`PUT /nodes/{node}/${type}/{vmid}/config`)
   return (

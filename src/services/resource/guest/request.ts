@@ -20,8 +20,9 @@ interface SlotDisk extends Disk {
 }
 
 /**
- * Adds the devices that a document names by slot to the request for a VM. They replace the default disk and NIC. A clone inherits
- * its devices, and gets the named ones by the update that follows.
+ * Adds the devices that a document names by slot to the request for a VM. They replace the default disk and NIC. A
+ * clone inherits its devices, and gets the named ones by the update that follows. Fails with `usage` if a new disk has
+ * no size or storage.
  */
 export function withVmDevices(request: VmCreateRequest, desired: Desired): Result<VmCreateRequest, Failure> {
   const {document} = desired
@@ -68,7 +69,7 @@ export function withVmDevices(request: VmCreateRequest, desired: Desired): Resul
   })
 }
 
-/** Like `withVmDevices`, for a container. */
+/** Like `withVmDevices`, for a container. Fails with `usage` if a new disk has no size or storage. */
 export function withContainerDevices(
   request: ContainerCreateRequest,
   desired: Desired,
@@ -112,14 +113,15 @@ function netsIn(settings: Settings, {document}: Desired): {nets?: NetSpec[]; net
 function specOf(disk: SlotDisk, defaultBytes: number | undefined): Result<DiskSpec, Failure> {
   const {parts: options, sizeBytes = defaultBytes, slot, source, storage, volume} = disk
   if (source !== 'request') return ok({source: {kind: 'volume', volume}, slot, options})
-  if (sizeBytes === undefined) return fail('usage', `the new disk ${slot} has no size`, {hint: 'Add size to it'})
+  if (sizeBytes === undefined)
+    return fail('usage', `the new disk ${slot} has no size`, {hint: 'Add the key "size" to the disk'})
   return ok({source: {kind: 'new', sizeBytes}, slot, options, ...defined({storage})})
 }
 
 function requireComplete({slot, source, storage}: SlotDisk): Result<void, Failure> {
   return source === 'external' || storage !== undefined
     ? ok(undefined)
-    : fail('usage', `the new disk ${slot} has no storage`, {hint: 'Add storage to it'})
+    : fail('usage', `the new disk ${slot} has no storage`, {hint: 'Add the key "storage" to the disk'})
 }
 
 /** Adds values that rank below the keys of the file, but above the machine class. */

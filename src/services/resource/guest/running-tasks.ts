@@ -13,9 +13,9 @@ const GUEST_TASKS =
   /^(?:(?:qm|vz)(?:clone|config|create|destroy|move|reboot|shutdown|start|stop|template)|download|imgcopy|imgdel|move_volume|resize)$/
 
 /**
- * Waits for the tasks that an interrupted run with this login may have left running. A guest has no name until the task that
- * creates it has ended, so a plan made before that would create it a second time.
- * @returns `timeout` or `interrupted`. If the tasks cannot be listed, there is no wait
+ * Waits for the tasks that an interrupted run with this login may have left running. A guest has no name until its
+ * creation task ends, so an earlier plan would create it a second time.
+ * Fails with `timeout` or `interrupted`. Does not wait if the tasks cannot be listed.
  */
 export async function awaitGuestTasks(pve: Pve, options: WaitOptions): Promise<Result<void, Failure>> {
   const what = 'the tasks of an earlier command'

@@ -23,11 +23,11 @@ import {guestComparer, readState} from './read.js'
 
 type Context = Pick<WriteContext, 'reader' | 'undoOf' | 'wait'>
 
-/** Leaves out the settings that have requests of their own. */
+/** Omits the settings that are changed with separate requests. */
 export const configKeys = (keys: readonly string[]): string[] =>
   keys.filter((key) => key !== 'pool' && key !== 'template')
 
-/** Makes a planned change to an existing guest. */
+/** Makes a planned change to an existing guest. Fails like `requireGuest` or `configureGuest`. */
 export function updateGuest(change: Change, context: WriteContext): ResultAsync<void, Failure> {
   const {cipassword} = context.secretsOf(change)
   return requireGuest(context.reader, change.id).andThen((guest) =>
@@ -36,8 +36,10 @@ export function updateGuest(change: Change, context: WriteContext): ResultAsync<
 }
 
 /**
- * Brings a guest to its desired settings, except its power state. Each step depends only on the present configuration, so another
- * run continues an interrupted one. No step deletes a volume.
+ * Brings a guest to its desired settings, except its power state. Each step depends only on the current configuration,
+ * so another run can resume an interrupted one. No step deletes a volume.
+ * Fails with the refusal of an impossible disk change, `digest-changed` after a concurrent change, or the failure of a
+ * request or task.
  * @param context its reader must not have read the guest before its last change
  * @param password the cloud-init password, if it is to be set
  */
@@ -63,7 +65,7 @@ export function configureGuest(
     // The server checks the protection before it applies a request.
     if (slots.length > 0 && keys.includes('protection') && wanted['protection'] !== '1')
       state = yield* sendSettings(['protection'], wanted, state, canonical, context)
-    // Options come afterwards: a pending value would keep the old volume and the old size.
+    // Move and resize disks before setting their options, because a pending value would keep the old volume and size.
     for (const key of slots) state = yield* moveAndGrow(key, wanted, state, context)
 
     const {settings} = state
@@ -156,7 +158,7 @@ function sendSettings(
   const {pve} = context.reader
   // The mark in the notes stays, even if the description is removed.
   const entries = keys.map((key) => [key, valueToSend(key, wanted, state)] as const)
-  // Sending the running value in another spelling would leave the change pending.
+  // Sending the running value with different formatting would leave the change pending.
   const isReverted = ([key, value]: readonly [string, string]) =>
     pending.includes(key) && value !== '' && canonical(key, value) === canonical(key, running[key])
   const reverted = entries.filter(isReverted).map(([key]) => key)

@@ -29,7 +29,7 @@ const BUILT_IN_REALMS = dictionary({pam: 'Linux PAM standard authentication', pv
 
 const comment = settingField('comment', TEXT, 'Free-text comment.')
 
-/** The server moves the default from one realm to the other, so two files would take turns forever. */
+/** Refuses two default realms. The server allows only one, so every run would move the default back and forth. */
 function assessDefault({id, keys, settings}: Change, {described = []}: PlanContext): Assessment {
   if (!keys.includes('default') || !isOn(settings['default'])) return {}
   const rival = described.find(
@@ -59,7 +59,7 @@ export const REALM_KIND: ResourceKind = new ConfigResource(
       },
     },
     masks: {tfa: {secret: 'yubicoKey', hide: (text) => text.replace(/(?<=(^|,)key=)[^,]+/, MASK)}},
-    // A new default realm takes that setting from another one.
+    // Making a realm the default clears that setting on the previous default realm.
     touchedAlso: ['POST /access/domains', 'PUT /access/domains/{realm}'],
     assess: (change, context) =>
       assessOwnRealm(change, context).map((own) =>

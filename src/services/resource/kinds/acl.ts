@@ -169,7 +169,7 @@ export const ACL_KIND: ResourceKind = {
   write(change, {reader}): ResultAsync<void, Failure> {
     const repository = reader.pve.repository(GrantRepository)
     const {after, before} = rowsOf(change)
-    // Adding comes first, so that nobody is without a role in between. It also overwrites `propagate`.
+    // Add roles before removing any, so that nobody loses access in between. Adding also overwrites `propagate`.
     const added = after.filter((a) => !before.some((b) => isSameRow(a, b) && a.propagates === b.propagates))
     const removed = before.filter((b) => !after.some((a) => isSameRow(a, b)))
     return safeTry(async function* () {

@@ -8,7 +8,7 @@ import {splitList, type Settings} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext, Reference} from '../kind.js'
 
-/** Small parts from which the kinds build their assessments. */
+/** Helpers that the resource kinds use to assess changes. */
 
 /** @param key the API key that cannot be changed. Without it, the whole change is refused */
 export function refuse(message: string, hint: string, key?: string): Assessment {
@@ -46,7 +46,7 @@ export function stillUses(other: Change | undefined, key: string, value: string)
   return other?.keys.includes(key) !== true || splitList(other.settings[key]).includes(value)
 }
 
-/** Refuses a deletion if there are any users, given as titles. */
+/** Refuses a deletion if other resources still use the resource. `users` holds their titles. */
 export function refuseIfUsed(users: readonly string[]): Assessment {
   return users.length === 0 ? {} : refuse(`is still used by ${users.join(', ')}`, 'Change or delete them first')
 }
@@ -57,7 +57,10 @@ export function plannedGuest({changes}: PlanContext, vmid: string): Change | und
   return changes.find((change) => isGuest(change) && change.id === vmid)
 }
 
-/** @returns the guest's row in the cluster's list; `permission` if the guest could be hidden from this login */
+/**
+ * Returns the guest's row in the cluster's list, or undefined. Fails with `permission` if the guest could be hidden
+ * from this login, or if an API request fails.
+ */
 export function guestRow(reader: ClusterReader, vmid: string): ResultAsync<Values | undefined, Failure> {
   return reader.rows('/cluster/resources', {type: 'vm'}).andThen((rows) => {
     const row = rows.find((guest) => String(guest['vmid']) === vmid)
@@ -65,10 +68,10 @@ export function guestRow(reader: ClusterReader, vmid: string): ResultAsync<Value
   })
 }
 
-/** The token ID or the user name of the run. */
+/** The token ID or user name of the current login. Never fails. */
 export function loginOf({pve}: ClusterReader): ResultAsync<string, Failure> {
   return ResultAsync.fromSafePromise(pve.connection.session()).map(({login}) => login?.name ?? '')
 }
 
-/** Deleting a guest also removes its permissions, and with `purge` its HA entries and its place in jobs. */
+/** Deleting a guest also removes its permissions. With `purge`, it also removes the guest from HA and from jobs. */
 export const GUEST_DELETION = ['DELETE /nodes/{node}/qemu/{vmid}', 'DELETE /nodes/{node}/lxc/{vmid}']

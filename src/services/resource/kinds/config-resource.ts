@@ -32,7 +32,7 @@ export interface ConfigOptions extends EntryResourceOptions {
   readonly rank?: (change: Change) => number
   readonly isBuiltIn?: (row: Values) => boolean
   readonly keepsSecret?: (key: string, present: Resource) => boolean
-  /** The rules of the kind. `row` is the resource's row in the list, and empty for a new one. */
+  /** Kind-specific checks. `row` is the resource's row in the list, and empty for a new resource. */
   readonly assess?: (change: Change, context: PlanContext, row: Values) => Assessment | ResultAsync<Assessment, Failure>
   /** Changes what is sent, where the server does not accept the settings as it returns them. */
   readonly toSend?: (change: Change) => Change
@@ -72,7 +72,7 @@ export class ConfigResource extends EntryResource {
       const [name = ''] = Object.entries(this.entry.fields).find(([, {api}]) => api === key) ?? []
       const value = document[name]
       if (isDocument(value) || !revealsSecret(mask, value)) return []
-      const remedy = `write ${MASK} in its place, and give it with ${sourcesOf(mask)}`
+      const remedy = `write ${MASK} instead, and provide the secret with ${sourcesOf(mask)}`
       return [{path: [name], message: 'contains a secret', remedy}]
     })
   }

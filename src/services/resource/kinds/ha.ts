@@ -14,7 +14,7 @@ import {ConfigResource, without} from './config-resource.js'
 const comment = {api: 'comment', flag: 'Free-text comment.'} as const
 const nodes = {api: 'nodes', type: 'list', flag: 'Preferred nodes with optional priorities, e.g. pve1:2.'} as const
 
-/** The server leaves out the priority 0. */
+/** Removes the priority 0 from node lists, as the server does. */
 const normalize = {nodes: (text: string) => text.replaceAll(/:0+\b/g, '')}
 
 const MAY_MOVE: Assessment = {warnings: ['HA may migrate guests to follow the change']}
@@ -86,7 +86,7 @@ function assessGroup({action, id, keys}: Change, context: PlanContext) {
 class HaGroupResource extends ConfigResource {
   override assess(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
     if (this.isSupported(context.reader)) return super.assess(change, context)
-    return okAsync(refuse('Proxmox VE 9 has replaced HA groups with rules', 'Describe an ha-rule instead'))
+    return okAsync(refuse('Proxmox VE 9 has replaced HA groups with rules', 'Define an ha-rule instead'))
   }
 
   protected override isSupported({api}: ClusterReader): boolean {
@@ -118,7 +118,7 @@ function assessResource({action, id, keys, settings}: Change, {reader}: PlanCont
         guest !== undefined && prefix !== expected && refuse('has the wrong guest type', `Name it ${expected}:${vmid}`),
         hasRules &&
           keys.includes('group') &&
-          refuse('Proxmox VE 9 has replaced HA groups with rules', 'Describe an ha-rule instead', 'group'),
+          refuse('Proxmox VE 9 has replaced HA groups with rules', 'Define an ha-rule instead', 'group'),
       ])
     })
 }
@@ -154,7 +154,10 @@ const HA_RULE_KIND = new ConfigResource(HA_RULE, {
 
 export const HA_KINDS: readonly ResourceKind[] = [HA_GROUP_KIND, HA_RESOURCE_KIND]
 
-/** The server refuses a rule that contradicts another one, so old rules have to make way before new ones are created. */
+/**
+ * The server refuses a rule that contradicts another one, so old rules are changed or deleted before new ones are
+ * created.
+ */
 export const HA_RULE_STAGE: Stage = {
   kinds: [HA_RULE_KIND],
   run: (changes, _context, write) =>

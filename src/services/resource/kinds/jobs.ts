@@ -43,7 +43,10 @@ const BACKUP_JOB: EntryKind = {
   loss: 'Its guests are no longer backed up by this job. Existing backups are kept.',
 }
 
-/** A job selects its guests in one way. The server removes the others, so the plan has to show that too. */
+/**
+ * A job selects its guests in only one way. The server removes the other selections, so the plan must show their
+ * removal too.
+ */
 function selection(name: string, replaced: (present: Settings) => Patch): Field {
   const field = entryFields(BACKUP_JOB)[name] as Field
   return {
@@ -137,7 +140,10 @@ function assessReplication({action, id, settings}: Change, {reader}: PlanContext
 }
 
 class ReplicationResource extends ConfigResource {
-  /** When a guest moves to its target, the server reverses the job. It still connects the same two nodes, so that is no difference. */
+  /**
+   * The server reverses a job when its guest migrates to the target. The job still connects the same two nodes, so this
+   * is not reported as a difference.
+   */
   override read(reader: ClusterReader, id: string, desired?: Desired): ResultAsync<Resource | undefined, Failure> {
     const target = desired?.patch({})['target']
     return this.listed(reader, id).andThen((row) =>

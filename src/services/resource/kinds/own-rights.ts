@@ -11,7 +11,7 @@ import {combined, loginOf, plannedFor, refuse} from './checks.js'
 
 /** A run must not remove the rights that it uses: it would stop halfway, and could neither be repeated nor undone. */
 
-/** A login that expires sooner could do so during the run. */
+/** The login must stay valid at least this long, or it could expire during the run. */
 const MIN_VALIDITY_MS = 3_600_000
 
 function refuseLoss(login: string, key?: string): Assessment {
@@ -23,7 +23,10 @@ const userOf = (login: string): string => login.split('!')[0] ?? ''
 const listGrants = ({pve}: ClusterReader) => pve.repository(GrantRepository).list()
 const listRoles = ({pve}: ClusterReader) => pve.repository(GrantRepository).roles()
 
-/** The whole access control list. @returns `permission` if this login would see only a part */
+/**
+ * Returns the entire access control list. Fails with `permission` if this login would see only part of it, or if an API
+ * request fails.
+ */
 export function allGrants(reader: ClusterReader): ResultAsync<Grant[], Failure> {
   return reader.requireAudit('/access', ['Sys.Audit']).andThen(() => reader.once(listGrants))
 }
@@ -98,17 +101,25 @@ export function assessOwnRole({action, id, present, settings}: Change, context: 
   return keepGrants(context, ({role}) => role === id, action === 'delete' ? undefined : 'privs')
 }
 
+/**
+ * Refuses to delete a group that gives the current login a role. Fails with `permission` if the access control list is
+ * not fully visible, or if an API request fails.
+ */
 export function assessOwnGroup({action, id}: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   return action === 'delete' ? keepGrants(context, (grant) => subjectOf(grant) === `group ${id}`) : okAsync({})
 }
 
+/** Refuses to delete the realm of the current login. Never fails. */
 export function assessOwnRealm({action, id}: Change, {reader}: PlanContext): ResultAsync<Assessment, Failure> {
   return loginOf(reader).map((login) =>
     action === 'delete' && userOf(login).endsWith(`@${id}`) ? refuseLoss(login) : {},
   )
 }
 
-/** Assesses a change of a user or a token. */
+/**
+ * Refuses a change of a user or token that would take rights from the current login. Fails only if a change of groups
+ * cannot be checked, e.g. with `permission`.
+ */
 export function assessOwnLogin(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {action, id, keys, settings} = change
   return safeTry(async function* () {

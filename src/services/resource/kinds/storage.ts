@@ -92,7 +92,7 @@ function assessSettings({action, id, keys, present, settings}: Change): Assessme
       : undefined
   const ofOtherTypes = STORAGE_TYPES.flatMap(typeOptions).filter((key) => !typeOptions(name).includes(key))
   const foreign = keys.filter((key) => type !== undefined && key in settings && ofOtherTypes.includes(key))
-  const recreate = 'Keep the present value, or delete the storage and create it again'
+  const recreate = 'Keep the current value, or delete the storage and create it again'
   return combined([
     ...missing.map((key) => refuse(`is required for the type ${name}`, `Set ${key} in the file`, key)),
     ...fixed.map((key) => keys.includes(key) && refuse('can only be set when the storage is created', recreate, key)),

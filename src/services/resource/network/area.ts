@@ -50,7 +50,7 @@ export interface Ownership {
 /** The key of an area in `ApplySettings.staged`. */
 export const areaKey = ({node, pending}: Area): string => `${pending}/${node}`
 
-/** A hash that is the same for all spellings of the settings. */
+/** Hashes the normalized settings of a resource. Fails only if the kind's `comparer` fails. */
 export function fingerprintOf(
   area: Area,
   {id, kind}: ResourceId,
@@ -67,6 +67,7 @@ export function fingerprintOf(
   })
 }
 
+/** Hashes every resource of an area, by key. Fails only if an API request fails. */
 export function fingerprintsOf(area: Area, reader: ClusterReader): ResultAsync<Fingerprints, Failure> {
   return safeTry(async function* () {
     const all = new Map<string, string>()
@@ -76,7 +77,10 @@ export function fingerprintsOf(area: Area, reader: ClusterReader): ResultAsync<F
   })
 }
 
-/** Staged changes are ours only if the record of an interrupted run explains all of them. */
+/**
+ * Determines who staged the changes of an area. They are ours only if the record of an interrupted run explains all of
+ * them. Fails only if the area cannot be read.
+ */
 export function ownershipOf(area: Area, {reader, staged}: PlanContext): ResultAsync<Ownership, Failure> {
   return area.staged(reader).andThen((items): ResultAsync<Ownership, Failure> => {
     const record = staged?.get(areaKey(area))
@@ -93,7 +97,10 @@ export function ownershipOf(area: Area, {reader, staged}: PlanContext): ResultAs
   })
 }
 
-/** Like `ownershipOf`, but the changes of an interrupted run only count as ours if this plan completes all of them. */
+/**
+ * Like `ownershipOf`, but the changes of an interrupted run only count as ours if this plan completes all of them.
+ * Fails only if the area cannot be read.
+ */
 export function claimOn(area: Area, context: PlanContext): ResultAsync<Ownership, Failure> {
   const planned = new Set(context.changes.map(keyOf))
   const isCovered = context.staged?.get(areaKey(area))?.planned.every((key) => planned.has(key)) === true
@@ -103,23 +110,26 @@ export function claimOn(area: Area, context: PlanContext): ResultAsync<Ownership
   }))
 }
 
-/** Implements `ResourceKind.unfinished`. */
+/** Implements `ResourceKind.unfinished` for staged network changes. Fails only if the area cannot be read. */
 export function unfinishedIn(
   area: Area,
   desired: Desired,
   context: PlanContext,
 ): ResultAsync<string | undefined, Failure> {
-  // While a plan is carried out, the record is that of the present run.
+  // While a plan is being applied, the record belongs to the current run.
   const record = context.changes.length === 0 ? context.staged?.get(areaKey(area)) : undefined
   if (record?.planned.includes(keyOf(desired)) !== true) return okAsync(undefined)
   return ownershipOf(area, context).map(({items, owner}) => {
-    // If someone else has staged changes since, the job is still unfinished, and is refused.
+    // If someone else has staged changes since, the resource is still unfinished, and its change is refused.
     const isStaged = owner === 'us' || items.some(({resources}) => resources.includes(keyOf(desired)))
     return isStaged ? 'an interrupted run has staged changes, but not applied them' : undefined
   })
 }
 
-/** The part of an assessment that concerns the reload. */
+/**
+ * Checks that the network can be reloaded for a change. Fails with `conflict` if the reload would also apply changes
+ * that someone else staged, or if the area cannot be read.
+ */
 export function assessReload(area: Area, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   return safeTry<Assessment, Failure>(async function* () {
     const {items, owner} = yield* claimOn(area, context)

@@ -52,7 +52,7 @@ class InterfaceResource extends EntryResource {
   }
 
   constructor() {
-    // Unlike `network create`, a file gets no `autostart` that it does not name.
+    // Unlike `network create`, do not add `autostart` unless the file sets it.
     super(
       {...INTERFACE, constant: {}},
       {
@@ -71,7 +71,7 @@ class InterfaceResource extends EntryResource {
       return stagedOn(reader, nodeOf(id)).map((items) => {
         const own = items.filter(({resources}) => resources.includes(keyOf(resource)))
         const keys = [...new Set(own.flatMap((item) => item.keys))]
-        // The method changes along with the address, and is only named if nothing else has changed.
+        // The method changes with the address, so list it only if nothing else has changed.
         const named = keys.filter((key) => key !== 'method' && IMPLICIT[key] === undefined)
         return {...resource, pending: named.length > 0 ? named : keys}
       })
@@ -163,7 +163,10 @@ export function nodeArea(node: string): Area {
   }
 }
 
-/** The server sorts the ports and only splits them at spaces. It returns `ovs_options` in the random order of a Perl hash. */
+/**
+ * Normalizes a value. The server sorts the ports and only splits them at spaces. It returns `ovs_options` in the random
+ * order of a Perl hash.
+ */
 function spelled(key: string, value: Value): Value {
   if (Array.isArray(value) && key.startsWith('options')) return value.map(hideInRawLine)
   const words = String(value).trim().split(/\s+/)
@@ -171,7 +174,7 @@ function spelled(key: string, value: Value): Value {
   return PORT_KEYS.includes(key) ? [...new Set(splitList(value))].sort().join(' ') : value
 }
 
-/** Raw lines can hold the password of a wireless network. The API cannot write them, so it never has to be put back. */
+/** Masks Wi-Fi passwords in raw lines. The API cannot write these lines, so the passwords never need to be restored. */
 function hideInRawLine(line: string): string {
   return line.replace(/^((?:wpa|wireless)[\w-]*(?:psk|pass|key\d?\s)\w*\s*)(?<=\s).+/, `$1${MASK}`)
 }

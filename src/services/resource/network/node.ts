@@ -53,14 +53,17 @@ export const NODE_KIND: ResourceKind = {
   touchedBy: ({path}) => ['config', 'dns', 'time'].flatMap((end) => matchPath(`/nodes/{node}/${end}`, path) ?? []),
 }
 
-/** All members of the cluster, including those that are offline. Every login sees all of them. */
+/**
+ * All members of the cluster, including those that are offline. Every login sees all of them. Fails only if the API
+ * request fails.
+ */
 export function listNodes(reader: ClusterReader): ResultAsync<Listing, Failure> {
   return reader.rows('/nodes').map((rows) => ({ids: rows.map(({node}) => String(node)), gaps: []}))
 }
 
 /**
- * True if the node is a member of the cluster.
- * @returns `node-offline` for a member that is offline, because a request to it would only fail after a long wait
+ * True if the node is a member of the cluster. Fails with `node-offline` for an offline member, because a request to it
+ * would only fail after a long wait, or if the API request fails.
  */
 export function isMember(reader: ClusterReader, node: string): ResultAsync<boolean, Failure> {
   return reader.rows('/nodes').andThen((rows) => {
@@ -70,7 +73,7 @@ export function isMember(reader: ClusterReader, node: string): ResultAsync<boole
   })
 }
 
-/** The refusal of a change on a node that is not a member of the cluster. */
+/** Returns the refusal for a change on a node that is not in the cluster. Fails only if the nodes cannot be listed. */
 export function missingNode(reader: ClusterReader, node: string): ResultAsync<Assessment, Failure> {
   return listNodes(reader).map(({ids}) => {
     const nodes = ids.map((id) => ({node: id}))

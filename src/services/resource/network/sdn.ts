@@ -175,7 +175,7 @@ function readSdn(reader: ClusterReader): ResultAsync<readonly Resource[], Failur
   )
 }
 
-/** The engine refuses to delete what a file still names. This finds the users that are in no file. */
+/** Finds SDN objects that use a deleted object but are not in any file. The engine already checks those that are. */
 function undescribedUsers(change: Change, {described = [], reader}: PlanContext): ResultAsync<Refusal[], Failure> {
   if (change.action !== 'delete') return okAsync([])
   const known = new Set(described.map(keyOf))
@@ -186,6 +186,8 @@ function undescribedUsers(change: Change, {described = [], reader}: PlanContext)
   return SDN.resources(reader).map((resources) =>
     resources
       .filter((resource) => isUser(resource) && !known.has(keyOf(resource)))
-      .map((user) => ({failure: failure('refused', `is used by ${keyOf(user)}`, {hint: 'Change or delete that too'})})),
+      .map((user) => ({
+        failure: failure('refused', `is used by ${keyOf(user)}`, {hint: 'Change or delete that resource too'}),
+      })),
   )
 }

@@ -26,13 +26,19 @@ const PAUSE_MS = 2000
 interface Staging {
   readonly area: Area
   readonly changes: readonly Change[]
-  /** Undefined if the area has other people's changes, so that an undo only takes its own back and does not reload. */
+  /**
+   * Undefined if someone else has staged changes in the area. An undo then only reverts its own changes, and does not
+   * reload.
+   */
   record: StagedRecord | undefined
   /** The resources that were written, as they are now. */
   readonly written: Map<Change, Resource | undefined>
 }
 
-/** A stage that first saves all changes, and then reloads each area once. If a step fails, it takes back what is only staged. */
+/**
+ * A stage that first saves all changes, and then reloads each area once. If a step fails, it reverts the changes that
+ * are staged but not applied.
+ */
 export function stageOf(kinds: readonly ResourceKind[], areaOf: (id: string) => Area): Stage {
   return {kinds, run: (changes, context, write) => new ResultAsync(run(changes, areaOf, context, write))}
 }
@@ -44,7 +50,7 @@ async function run(
   write: Write,
 ): Promise<Result<void, Failure>> {
   const areas = [...new Map(changes.map(({id}) => [areaOf(id).node, areaOf(id)])).values()]
-  // The node that answers our requests comes last, because its reload can cut us off from all others.
+  // Reload the node that we are connected to last, because its reload can cut us off from all others.
   const local = areas.length > 1 ? await localNode(context.reader) : undefined
   areas.sort((a, b) => Number(a.node === local) - Number(b.node === local))
 
@@ -87,7 +93,7 @@ function begin(area: Area, changes: readonly Change[], context: WriteContext): R
   })
 }
 
-/** The expected state is recorded before the request, because the process can die before it sees the answer. */
+/** Writes one step. The expected state is recorded first, because the process can die before it sees the response. */
 function writeStep(staging: Staging, {change, patch}: Step, context: WriteContext, write: Write) {
   const {area, written} = staging
   const remember = (key: string, fingerprint: string): void => {
@@ -129,7 +135,8 @@ function finish({area, record}: Staging, context: WriteContext): ResultAsync<voi
     const reader = context.reader.fresh()
     const items = yield* area.staged(reader)
     if (items.length === 0) {
-      // The writes have restored what is in effect. A node would keep showing its reformatted file as a change.
+      // The writes restored the active configuration. Discard the staged file, which the node would show as changed
+      // because it was reformatted.
       if (area.node !== '') yield* reader.pve.repository(PendingRepository).revert(area.node)
     } else if (record !== undefined) {
       if (!explains(record, yield* fingerprintsOf(area, reader))) return err(stagedByOthers(area, items))

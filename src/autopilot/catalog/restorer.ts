@@ -14,8 +14,8 @@ export interface Restorer {
   lastRestore?(): Async<UndoableRestore>
   /** Without a sandbox, a restore test restores to a folder and compares the files. */
   readonly sandbox?: Sandbox
-  /** Set if the files are the disks of a machine. Comparing them does not prove that it boots, so a restore test says so. */
-  readonly isBootable?: true
+  /** True if the guest is defined on its hypervisor. Absent for files, and for Proxmox guests, which are found by VMID. */
+  guestExists?(): Async<boolean>
 }
 
 export interface RestoreCapabilities {

@@ -104,6 +104,7 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
+    // Earlier versions recorded `booted: false` for ESXi tests that only compared the disks.
     const isPartial = tested?.result?.['partial'] === true || tested?.result?.['booted'] === false
 
     const problems = [

@@ -24,6 +24,9 @@ const ENTRIES = `for folder; do
   done
 done`
 
+/** Prints each path that does not exist. */
+const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
+
 /** A restore leaves these folders alone. */
 const UNTOUCHED: ReadonlySet<string> = new Set(['lost+found', DISPLACED_FOLDER])
 
@@ -90,6 +93,17 @@ function replacesGuest(
   const remaining = components === undefined ? backup : {...backup, components}
   const plan = source.planRestore({backup: remaining, open, inPlace: true, isNamed: true, isResumed: false})
   return plan.map(({confirmation}) => confirmation !== undefined)
+}
+
+/**
+ * True if a recovery can leave a libvirt, ESXi or plugin guest as it is: the guest is defined, and none of its files is missing.
+ * False if that cannot be checked.
+ */
+export async function hasIntactGuest(autopilot: Autopilot, service: ServiceSettings, backup: Backup): Promise<boolean> {
+  const exists = await autopilot.drivers.source(service).guestExists?.()
+  if (exists?.unwrapOr(false) !== true) return false
+  const missing = await query(MISSING, ['sh', ...writtenPaths(service, backup)], service.host, autopilot.programs)
+  return missing.isOk() && missing.value.length === 0
 }
 
 function parentsOf(path: string): string[] {

@@ -15,7 +15,7 @@ import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, unsavedGuests} from './guests.js'
 import {kindOf} from '../services/list.js'
-import {surveyHost} from './hosts.js'
+import {hasIntactGuest, surveyHost} from './hosts.js'
 import {recoveredHost} from './ownership.js'
 import {cameWithGuest, earlierRestore, hasSameCutoff} from './records.js'
 import {missingStorages} from './storages.js'
@@ -212,6 +212,9 @@ async function planFiles(
   const {conflict, hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
   if (conflict === undefined || host?.isOwn === true || cameWithGuest(state, name) !== undefined) return timed
+  // After a break-in, an existing guest is not trusted.
+  if (planning.request.before === undefined && (await hasIntactGuest(autopilot, service, backup)))
+    return {...planned, action: 'keep'}
   return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
 }
 

@@ -49,7 +49,7 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
 /** Returns the result of the last successful step, if it has left a service as it came back with its guest. */
 export function cameWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
-  return last?.restoreRun === undefined ? last : undefined
+  return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
 }
 
 /** True if the last recovery that has restored a service had the same `--before`. Another one may have restored forged data. */

@@ -17,7 +17,7 @@ import {findBackups, restoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
 import {kindOf} from '../services/list.js'
-import {surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
+import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
 import {isUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {cameWithGuest, resultOf} from './records.js'
 import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
@@ -25,6 +25,7 @@ import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} fr
 /** How long a guest that was just started may need until it accepts SSH connections. */
 const BOOT_MS = 120_000
 const BOOT_PAUSE_MS = 5000
+const KEPT: StepResult = {message: 'the guest exists, and was left as it is', isKept: true}
 
 /** What a step of a recovery needs to work on one service. */
 export interface ServiceWork extends RecoveryAttempt {
@@ -40,7 +41,7 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
   const {action, name, reason} = planned
   return safeTry(async function* () {
     if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
-    if (action === 'keep') return ok({message: 'the guest exists, and was left as it is'})
+    if (action === 'keep') return ok(KEPT)
     const backup = planned.backup ?? (yield* findBackups(autopilot, service, {vmid: planned.guest?.vmid})).newest
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const begun = recorded.restoreRun ?? planned.restoreRun
@@ -82,7 +83,9 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     if (hasBegun && host?.isOwn !== false) return ok(undefined)
     if (host?.isOwn !== true) {
       const earlier = cameWithGuest(autopilot.state, name)
-      return earlier ? ok(earlier) : fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
+      if (earlier !== undefined) return ok(earlier)
+      if (plan.request.before === undefined && (await hasIntactGuest(autopilot, service, backup))) return ok(KEPT)
+      return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
     }
 
     const {guest} = host

@@ -11,6 +11,7 @@ import {isChecked} from '../settings/health-check.js'
 import {guestSelector} from '../settings/settings.js'
 import {recordFirstStart} from './ownership.js'
 import {dependsOn} from './plan.js'
+import {resultOf} from './records.js'
 import type {ServiceWork} from './restore.js'
 import {restoreStep, type StepResult} from './types.js'
 
@@ -29,7 +30,7 @@ export function startService(work: ServiceWork): Async<StepResult> {
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)
-    } else if (action === 'restore' && isExpectedToRun(work)) {
+    } else if (!isKept(work) && isExpectedToRun(work)) {
       yield* checkDependencies(work)
       yield* await (kindOf(service).power?.('start', service, autopilot) ?? ok())
     }
@@ -56,6 +57,11 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
   return autopilot.drivers.source(service).capabilities.asNewGuest && checks !== undefined && isChecked(checks)
+}
+
+/** A guest whose host was offline during planning turns out to exist only in its restore step. */
+function isKept({autopilot, planned, run}: ServiceWork): boolean {
+  return planned.action === 'keep' || resultOf(autopilot.state, run, restoreStep(planned.name)).isKept === true
 }
 
 function startGuest({autopilot, planned, service}: ServiceWork): Async<void> {
@@ -95,6 +101,6 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   }
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`)
   // A guest that was left as it is has not just been started.
-  const deadline = timing.now() + (planned.action === 'keep' ? 0 : STARTUP_MS)
+  const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
 }

@@ -55,6 +55,8 @@ export interface StepResult {
   readonly mapping?: readonly Mapped[]
   /** The run that restores the service. It is recorded before that run changes anything. */
   readonly restoreRun?: string
+  /** Set if the guest already existed, so the recovery neither restored nor starts it. */
+  readonly isKept?: true
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number
   /** The config file, if it was installed with all of its files. */

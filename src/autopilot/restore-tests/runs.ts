@@ -27,25 +27,20 @@ export interface RestoreTestResult extends Tested {
   readonly seconds: number
   /** Seconds that each phase took. */
   readonly phases: Readonly<Partial<Record<TestPhase, number>>>
-  /** Set if the disks of a VM were only compared, because its hypervisor has no sandbox. */
-  readonly booted?: false
   readonly warnings?: readonly string[]
 }
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
 
-const NOT_BOOTED = 'files match, not booted'
-
 /** Describes what a passed test has proven about a backup: `works after 33s`. */
-export function testOutcome(result: Pick<RestoreTestResult, 'booted' | 'partial' | 'seconds'>): string {
+export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds'>): string {
   const duration = formatDuration(result.seconds)
   const limit = limitOf(result)
   return limit === undefined ? `works after ${duration}` : `restored in ${duration}: ${limit}`
 }
 
 /** Says why a passed test does not prove that the service works; undefined if it does. */
-export function limitOf({booted, partial}: Pick<RestoreTestResult, 'booted' | 'partial'>): string | undefined {
-  if (booted === false) return NOT_BOOTED
+export function limitOf({partial}: Pick<RestoreTestResult, 'partial'>): string | undefined {
   return partial ? 'files match, only partly tested' : undefined
 }
 
@@ -134,7 +129,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
           onNote?.(`${name}: ${text}`)
         },
       }
-      const {isBootable, sandbox} = drivers.source(service)
+      const {sandbox} = drivers.source(service)
       const tested = yield* sandbox === undefined
         ? testInFolder(trial)
         : testInSandbox(trial, sandbox).map((checks) => ({checks}))
@@ -154,7 +149,6 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
         seconds,
         phases,
         ...tested,
-        ...(isBootable && sandbox === undefined && {booted: false as const}),
         ...(warnings.length > 0 && {warnings}),
       })
     }).mapErr((failed) =>

@@ -252,6 +252,19 @@ describe('a hypervisor plugin', () => {
     expect(diskOf('web').equals(SAVED)).to.equal(true)
   })
 
+  it('has an existing guest left as it is by a recovery, and a deleted one restored', async () => {
+    const config = JSON.parse(folder.read('homelab-autopilot.yaml'))
+    folder.write('homelab-autopilot.yaml', JSON.stringify({...config, backup: {root: at('backups')}}))
+    await backUpAndChange()
+    const recover = ['recover', '--from', at('backups'), '--yes']
+    expect((await succeed(...recover, '--dry-run')).services[0].action).to.equal('keep')
+    expect((await succeed(...recover)).services[0].message).to.contain('the guest exists')
+    expectUntouched()
+    fs.rmSync(at('guests/web'), {recursive: true})
+    await succeed(...recover)
+    expect(diskOf('web').equals(SAVED)).to.equal(true)
+  })
+
   it('stores and restores holes as holes, also into a folder without the plugin', async () => {
     fs.truncateSync(at('guests/web/disk'), 2 ** 30)
     expect((await succeed('backup', 'run')).results[0].sizeBytes).to.be.lessThan(2 ** 20)

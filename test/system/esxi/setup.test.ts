@@ -104,7 +104,9 @@ describe('the setup of ESXi hosts', () => {
 
     vm.write('newer')
     const recover = ['recover', '--kit', lab.at('kit.yaml'), '--yes']
-    expect((await lab.start(recover)).stdout).to.contain('the guest exists, and a recovery never overwrites data')
+    expect((await lab.start(recover)).stdout)
+      .to.contain('the guest exists')
+      .and.not.to.contain('Not back')
     expect(lab.host.vm('web').read()).to.equal('newer')
     await lab.host.delete(vm)
     await lab.run(recover)

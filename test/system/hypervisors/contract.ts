@@ -26,8 +26,6 @@ export interface HypervisorFixture {
   readonly config?: object
   /** Environment variables for the commands. */
   readonly env?: Readonly<Record<string, string>>
-  /** What a passed restore test proves: that the guest has booted, or only that its files match. */
-  readonly restoreTest: 'boots' | 'compares'
   /** Lists the names of all guests. On a shared host, it lists those whose name contains the name of the service. */
   guests(): Awaitable<readonly string[]>
   isRunning(guest: string): Awaitable<boolean>
@@ -160,7 +158,7 @@ export function hypervisorContract(title: string, start: StartFixture): void {
 
     it('a restore test passes, and leaves no guest behind', async () => {
       const [result] = (await run(['restore-test', guest])).json().results
-      expect(result.booted === false ? 'compares' : 'boots').to.equal(fixture.restoreTest)
+      expect(result.phases).to.have.property('start')
       await expectGuests()
       expect(await fixture.isRunning(guest)).to.equal(true)
       expect(await fixture.read(guest)).to.equal('newer')

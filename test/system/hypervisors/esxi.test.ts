@@ -12,7 +12,6 @@ hypervisorContract("ESXi, on VMware's simulator", async (folder) => {
     config: {esxi_hosts: [{name: 'esx1', address, password_file: passwordFile, fingerprint}]},
     initFlags: ['--host', `esxi:${address}`, '--esxi-fingerprint', fingerprint, '--esxi-password-file', passwordFile],
     host: 'esx1',
-    restoreTest: 'boots',
     guests: () => host.names,
     isRunning: (guest) => host.vm(guest).isRunning,
     snapshots: (guest) => host.snapshotNames(host.vm(guest)),

@@ -8,7 +8,7 @@ import {domainOf} from '../../../src/autopilot/hypervisors/libvirt/virsh.js'
 import {chooseBackup, openBackup} from '../../../src/autopilot/jobs/backups.js'
 import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
-import {surveyHost} from '../../../src/autopilot/recover/hosts.js'
+import {hasIntactGuest, surveyHost} from '../../../src/autopilot/recover/hosts.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
 import {libvirt} from '../../../src/autopilot/services/libvirt.js'
 import type {Failure} from '../../../src/domain/failure.js'
@@ -36,7 +36,6 @@ describeAsRoot('libvirt', () => {
       initFlags: ['--host', 'root@kvm'],
       host: 'kvm',
       env: host.env,
-      restoreTest: 'boots',
       guests: () => host.domains(),
       isRunning: (guest) => host.virsh('domstate', guest) === 'running',
       snapshots: (guest) => /\.homelab.*/.exec(host.diskOf(guest)) ?? [],
@@ -325,7 +324,9 @@ describeAsRoot('libvirt', () => {
       const backup = await succeeded(chooseBackup(autopilot, lab.service))
       const conflict = async (own: string[]) =>
         (await succeeded(surveyHost(autopilot, lab.service, backup, own))).conflict
+      expect(await hasIntactGuest(autopilot, lab.service, backup)).to.equal(true)
       fs.rmSync(disk)
+      expect(await hasIntactGuest(autopilot, lab.service, backup)).to.equal(false)
       expect(await conflict([base])).to.equal('the guest exists')
       host.undefine(name)
       expect(await conflict([])).to.equal(`${base} is not empty`)

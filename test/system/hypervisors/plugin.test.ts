@@ -13,7 +13,6 @@ hypervisorContract('the example plugin (real QEMU)', (folder) => {
     service: {name: 'web', type: 'plugin-guest', plugin: 'qemu', runs_on: 'kvm1'},
     initFlags: ['--host', 'plugin:qemu'],
     host: 'kvm1',
-    restoreTest: 'boots',
     guests: () => fs.readdirSync(vms.root),
     isRunning: (guest) => vms.isRunning(guest),
     snapshots: (guest) => vms.snapshots(guest),

@@ -19,7 +19,6 @@ hypervisorContract('Proxmox VE (simulator)', async (folder) => {
     host: 'pve1',
     backup: {storage: 'nas'},
     env: {...cluster.env, ...archives.env, PATH: `${archives.programs}:${process.env['PATH']}`},
-    restoreTest: 'boots',
     guests: () => [...records().values()].map(({config}) => String(config['name'] ?? config['hostname'])),
     isRunning: (guest) => find(guest).run !== undefined,
     snapshots: (guest) => Object.keys(find(guest).snapshots ?? {}),

@@ -1,4 +1,4 @@
-import {okAsync} from 'neverthrow'
+import {errAsync, okAsync} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {PowerChange} from '../../catalog/hypervisor.js'
 import type {Async, Payload} from '../../catalog/payload.js'
@@ -26,6 +26,10 @@ export function esxiDriver(service: ServiceSettings, autopilot: Autopilot) {
   const transfer = <T>(work: () => Async<T>): Async<T> => esxi.session.transfer(() => run(work))
   return {
     check: () => run(() => findVm(esxi, settings).andThen((vm) => checkVm(esxi, vm))).map(() => undefined),
+    guestExists: () =>
+      run(() => findVm(esxi, settings))
+        .map(() => true)
+        .orElse((failed) => (failed.kind === 'not-found' ? okAsync(false) : errAsync(failed))),
     capture: <T>(backup: CaptureContext, use: (payload: Payload) => Async<T>) =>
       transfer(() => capture(context, backup.run, use)),
     planRestore: (request: RestoreRequest) => run(() => planRestore(context, request)),

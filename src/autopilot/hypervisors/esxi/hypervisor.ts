@@ -11,7 +11,7 @@ export function esxiGuest(service: ServiceSettings, autopilot: Autopilot): Hyper
   const run = <T>(use: (driver: EsxiDriver) => Async<T>): Async<T> => withDriver(service, autopilot, use)
   return {
     capabilities: {toFolder: true, asNewGuest: true, hasFiles: false},
-    isBootable: true,
+    guestExists: () => run((driver) => driver.guestExists()),
     check: () => run((driver) => driver.check()),
     capture: (context, use) => run((driver) => driver.capture(context, use)),
     planRestore: (request) => run((driver) => driver.planRestore(request)),

@@ -29,6 +29,7 @@ export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hy
   return {
     ...domainCapturer(service, autopilot),
     capabilities: {toFolder: true, asNewGuest: true, hasFiles: true},
+    guestExists: () => domain.exists(),
     planRestore: (request) => restorer().andThen((loaded) => loaded.planRestore(request)),
     restore: (request, context) => restorer().andThen((loaded) => loaded.restore(request, context)),
     lastRestore: () => restorer().andThen((loaded) => loaded.lastRestore!()),

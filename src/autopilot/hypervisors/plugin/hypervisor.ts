@@ -33,6 +33,7 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
   return {
     ...pluginCapturer(host, guest, service),
     capabilities: {toFolder: true, asNewGuest: true, hasFiles: false},
+    guestExists: () => host.guests().map((guests) => guests.includes(guest)),
     planRestore: (request) =>
       request.target === undefined ? planRestore(subject, request) : files.planRestore(request),
     restore: (request, context) =>

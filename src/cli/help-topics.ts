@@ -20,6 +20,8 @@ export const FIRST_STEPS = {
     ['Test that backups restore', 'autopilot restore-test'],
     ['Run all jobs on a schedule', 'autopilot install'],
     ['Check services and backups', 'autopilot status'],
+    ['Log in to the dashboard', 'autopilot dashboard'],
+    ['Restore a service or a file', 'autopilot restore'],
   ],
   'LEARN MORE': [
     ['Show help for a command', 'help proxmox vm create'],

@@ -251,7 +251,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'snapshot compare db a b': 'proxmox snapshot diff db a b',
   'user disable anna': 'proxmox user set USER --no-enabled',
   'log in': 'auth login',
-  'autopilot restore db': 'autopilot backup restore',
+  'autopilot login': 'autopilot dashboard',
   'job disable nightly': 'proxmox job set JOB --disable',
   'vm label db prod': 'proxmox vm tag add NAME',
 }

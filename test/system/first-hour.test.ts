@@ -115,7 +115,7 @@ describe('the first hour', () => {
       terminal.type(keys + ENTER)
     }
 
-    return /http\S+$/.exec(await terminal.sees(/http\S+token=[\w-]{43}/))![0]
+    return /http\S+$/.exec(await terminal.sees(/http\S+login=[\w-]{66}/))![0]
   }
 
   async function restorePicture(page: Page): Promise<void> {

@@ -43,7 +43,7 @@ import {loadSqlite} from '../state/sqlite.js'
 import {AutopilotState} from '../state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
 import {transferLines} from './output/transfers.js'
-import {isLocal, type TypedCommand} from './remote/command-line.js'
+import {canonicalId, isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
@@ -137,7 +137,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const parsed = await super.parse(options, argv)
-    const {ctor, fileWords, id = '', jsonFields} = this
+    const {config, ctor, fileWords, jsonFields} = this
+    const id = canonicalId(this.id ?? '', config.commands)
     const definitions = {...ctor.baseFlags, ...ctor.flags}
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
     const record = isLocal(typed) ? undefined : this.deploymentRecord()

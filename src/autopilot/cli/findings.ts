@@ -18,12 +18,18 @@ export function findingLines({id, message, nextSteps, severity}: FindingStatus, 
   return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => `  ${step}`)]
 }
 
-/** Returns the lines for the open findings of these services. A finding about a destination is listed once for all of them. */
-export function openFindingLines(services: readonly ServiceStatus[]): string[] {
+/**
+ * Returns the lines for the open findings of these services. A finding about a destination is listed once for all of them.
+ * @param shown messages that are already on the screen; their findings get only a heading and the next steps
+ */
+export function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
   const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
   return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
     const concerned = all.filter(({finding}) => finding.id === id)
-    return findingLines(concerned[0]!.finding, concerned.length === 1 ? concerned[0]!.name : undefined)
+    const {finding, name} = concerned[0]!
+    const [heading = '', ...steps] = findingLines(finding, concerned.length === 1 ? name : undefined)
+    if (!shown.includes(finding.message)) return [heading, ...steps]
+    return [`next steps for ${concerned.map((entry) => entry.name).join(', ')} (finding ${id}):`, ...steps]
   })
 }
 

@@ -95,6 +95,13 @@ export function namesOf(host: string, names: readonly string[], interfaces = os.
   return usable.length === 0 ? ['localhost'] : usable.map(({address}) => address)
 }
 
+/** Returns the host names that the dashboard accepts in requests. The first one is the address that it listens on. */
+export function allowedHosts(flags: ServeFlags, {dashboardUrl = ''}: {readonly dashboardUrl?: string}): string[] {
+  // Alerts and login links use `dashboard.url`, so its host must work without `--host`.
+  const configured = URL.canParse(dashboardUrl) ? [new URL(dashboardUrl).hostname.replaceAll(/[[\]]/g, '')] : []
+  return [addressOf(flags.listen).host, 'localhost', ...(flags.host ?? []), ...configured]
+}
+
 /** Returns the base URLs, without a trailing slash, at which browsers reach a dashboard that listens at `serverUrl`. */
 export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
   return namesOf(addressOf(flags.listen).host, flags.host ?? []).map((name) => {

@@ -270,6 +270,8 @@ export class DaemonRuns {
         ({message}) => `${kind} ${run}: ${message}`,
       ),
     )
+    for (const result of done.isOk() ? done.value.results : [])
+      if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
     await this.autopilot.part(Outbox).deliver()
   }
 
@@ -295,9 +297,12 @@ export class DaemonRuns {
   }
 }
 
+/** Names every service of a run, so that `autopilot logs SERVICE` finds the log entry. */
 function summary(results: RunResult<object>['results']): string {
+  const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
   const failed = results.filter(({ok}) => !ok).map(({target}) => target)
-  return `${results.length - failed.length} ok${failed.length === 0 ? '' : `, ${failed.length} failed (${failed.join(', ')})`}`
+  const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
+  return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
 }
 
 /**

@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import os from 'node:os'
 
 /** Returns a unique ID for a process. PIDs are reused, so the ID also includes the start time and the boot ID. */
 export function holder(pid: number): string {
@@ -24,9 +25,10 @@ function startTime(pid: number): string {
 
 function processExists(pid: number): boolean {
   try {
-    return process.kill(pid, 0)
+    os.getPriority(pid)
+    return true
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
+    return (error as {info?: {code?: string}}).info?.code !== 'ESRCH'
   }
 }
 

@@ -11,6 +11,7 @@ import {planContainer, programFor} from '../../autopilot/cli/deploy/place.js'
 import {readNeeds} from '../../autopilot/cli/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/cli/deploy/remove.js'
 import {sshGrants, sshPlan} from '../../autopilot/cli/deploy/ssh.js'
+import {createLoginLink} from '../../autopilot/dashboard/access/login-codes.js'
 import {tokenOf} from '../../autopilot/hypervisors/proxmox/deployed.js'
 import {applyOptions, confirm} from '../../cli/change.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -106,8 +107,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
     if (deployed.problems.length > 0) this.endWith(EXIT_CODES.partial)
     if (deployed.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${deployed.fingerprint}`)
     const {node, vmid} = container
-    // Other output may be kept, and the token logs in.
-    const link = runtime.stdout.isTTY ? `${deployed.url}?token=${token}` : deployed.url
+    // Only a terminal gets a login link, because other output may be stored in logs.
+    const link = runtime.stdout.isTTY ? createLoginLink(deployed.url, token, runtime.now()).loginUrl : deployed.url
     const text = `the autopilot runs in ${guestLabel(container)} on ${node}: ${link}`
     return this.present({name, vmid, node, ...deployed, ...access}, {text})
   }

@@ -104,7 +104,8 @@ export default class AutopilotStatus extends AutopilotCommand {
       empty: 'no services in the autopilot file',
     })
     // The table is printed after this method returns, and the findings belong below it.
-    const findings = this.format === 'table' ? [...openFindingLines(rows), ...notTestableLines(rows)] : []
+    const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
+    const findings = this.format === 'table' ? [...openFindingLines(rows, problems), ...notTestableLines(rows)] : []
     if (findings.length > 0) this.onClose(() => this.note(findings.join('\n')))
     return shown
   }

@@ -113,7 +113,13 @@ describe('a deployed autopilot', () => {
 
   it('is not joined by a second daemon, and gets no paths of this machine', async () => {
     const restore = ['backup', 'restore', 'dns']
-    for (const words of [['serve'], ['install'], [...restore, '--to', 'out'], [...restore, '--path', 'a']]) {
+    for (const words of [
+      ['serve'],
+      ['install'],
+      [...restore, '--to', 'out'],
+      [...restore, '--path', 'a'],
+      ['restore', 'dns', '--path', 'a'],
+    ]) {
       const {error} = (await run([...words, '--json'])).json()
       expect(error.code, words.join(' ')).to.equal('refused')
       expect(error.hint).to.contain('--local')

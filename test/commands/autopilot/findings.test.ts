@@ -98,9 +98,10 @@ describe('autopilot findings', () => {
     const refused = await run('ack', id)
     expect(refused.exitCode).to.equal(EXIT_CODES.refused)
     expect(refused.stderr).to.contain(`finding ${id} cannot be acknowledged`).and.contain('backup run photos')
-    const {exitCode, stderr} = await run('status')
+    const {exitCode, stderr, stdout} = await run('status')
     expect(exitCode).to.equal(EXIT_CODES['check-failed'])
-    expect(stderr).to.contain(`problem ${id} (photos): the last backup is from`).and.not.contain('autopilot ack')
+    expect((stdout + stderr).match(/the last backup is from/g)).to.have.length(1)
+    expect(stderr).to.contain(`next steps for photos (finding ${id}):`).and.not.contain('autopilot ack')
   })
 
   it('restore without a terminal uses the newest backup and warns about the held one', async () => {

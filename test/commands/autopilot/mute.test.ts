@@ -22,4 +22,12 @@ describe('autopilot mute', () => {
     expect(await run('mute', 'db')).to.deep.equal([{name: 'db'}])
     expect((await run('mute', 'dc')).error.code).to.equal('not-found')
   })
+
+  it('is ended by autopilot unmute, also for a service that was removed from the config file', async () => {
+    await run('mute', 'db')
+    home.write('homelab-autopilot.yaml', 'services: []')
+    expect((await run('unmute', 'dc')).error.code).to.equal('not-found')
+    expect(await run('mute')).to.have.length(1)
+    expect(await run('unmute', 'db')).to.deep.equal([])
+  })
 })

@@ -102,13 +102,16 @@ describe('autopilot serve', () => {
     }
   })
 
-  it('prints an address with a token that stays the same, and ends with 0', async () => {
+  const dashboardToken = () => fs.readFileSync(path.join(home, 'state/autopilot/dashboard-token'), 'utf8').trim()
+
+  it('prints a login link instead of its token, keeps that token, and exits with 0', async () => {
     const tokens: string[] = []
     for (let start = 0; start < 2; start++) {
       const {exitCode, stderr} = await serve(async (lines) => {
-        const url = new URL(lines.replace('dashboard: ', '').trim())
-        tokens.push(url.searchParams.get('token') ?? '')
-        expect((await fetch(url, {redirect: 'manual'})).status).to.equal(303)
+        tokens.push(dashboardToken())
+        expect(lines)
+          .to.match(/^dashboard: http:\S+\?login=[\w-]{66}\n/)
+          .and.not.contain(dashboardToken())
       })
       expect(exitCode).to.equal(0)
       expect(stderr).to.match(/^warning: nobody will hear of problems, .*\nstopped: .*\n$/)
@@ -119,7 +122,7 @@ describe('autopilot serve', () => {
     const file = path.join(home, 'state/autopilot/dashboard-token')
     expect(fs.statSync(file).mode & 0o777).to.equal(0o600)
     fs.chmodSync(file, 0o644)
-    await serve((lines) => expect(lines).not.to.contain(tokens[0]))
+    await serve(() => expect(dashboardToken()).not.to.equal(tokens[0]))
     const bare = /^dashboard: http:\/\/127\.0\.0\.1:\d+\/\n$/
     await serve((lines) => expect(lines).to.match(bare), {}, {}, false)
   })
@@ -143,7 +146,7 @@ describe('autopilot serve', () => {
     const {exitCode, stderr} = await serve(
       async (lines) => {
         const url = new URL(lines.replace('dashboard: ', '').trim())
-        const headers = {Authorization: `Bearer ${url.searchParams.get('token')}`}
+        const headers = {Authorization: `Bearer ${dashboardToken()}`}
         const until = async (page: string, text: RegExp) => {
           for (;;) {
             const shown = await (await fetch(new URL(page, url), {headers})).text()
@@ -183,6 +186,14 @@ describe('autopilot serve', () => {
     expect(fs.readFileSync(messages, 'utf8')).to.contain('cannot open').and.contain('Backups and checks continue')
   })
 
+  it('logs its start, its stop and a fatal error for autopilot logs', async () => {
+    await serve(() => {})
+    await runCommand(['autopilot', 'serve', '--listen', '192.0.2.1:0', '--no-tls'], {configDir: home})
+    const {stdout} = await runCommand(['autopilot', 'logs'], {configDir: home})
+    expect(stdout).to.match(/^\S+Z started homelab [^]*Z stopping\n\S+Z error: cannot listen on 192.0.2.1:0/)
+    expect(stdout).not.to.contain('login=')
+  })
+
   describe('with log_file', () => {
     let log: string
     beforeEach(() => {
@@ -192,7 +203,7 @@ describe('autopilot serve', () => {
 
     it('writes its start, warnings and stop to a private log file, but not the login token', async () => {
       let token = ''
-      await serve((lines) => (token = /token=(\S+)/.exec(lines)![1]!))
+      await serve((lines) => (token = /login=(\S+)/.exec(lines)![1]!))
       const text = fs.readFileSync(log, 'utf8')
       expect(text).to.match(/^\d{4}-\S+Z started homelab .*\n\S+Z warning: .*\n\S+Z stopping\n$/)
       expect(text).not.to.contain(token)

@@ -1,8 +1,10 @@
+import type {Certificate} from '../../../domain/access/certificate.js'
 import {pushServices} from '../../checks/push.js'
 import {AutopilotCommand} from '../command.js'
+import type {ServeFlags} from '../serve.js'
 import {CredentialFiles} from './credentials.js'
 
-/** Base of commands that use the tokens of the dashboard. */
+/** Base of commands that use the dashboard's tokens or TLS certificate. */
 export abstract class CredentialCommand extends AutopilotCommand {
   protected async credentials(): Promise<CredentialFiles> {
     const {uid, unique} = this.environment
@@ -13,5 +15,13 @@ export abstract class CredentialCommand extends AutopilotCommand {
       now: () => this.runtime.now(),
       onUnsaved: (problem) => void this.warning(problem),
     })
+  }
+
+  /** Returns the dashboard's TLS certificate, and creates a self-signed one if necessary. */
+  protected async certificate(flags: ServeFlags): Promise<Certificate> {
+    const {certificateFor} = await import('./tls.js')
+    const [folder, now] = [await this.stateFolder(), this.runtime.now()]
+    const onUnsaved = (problem: string): void => void this.warning(problem)
+    return this.unwrap(certificateFor(flags, {...this.environment, folder, now, onUnsaved}))
   }
 }

@@ -1,9 +1,10 @@
+import path from 'node:path'
 import type {Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
 import {createLoginLink, type LoginLink} from '../../dashboard/access/login-codes.js'
-import {dashboardBaseUrl} from '../../state/daemons.js'
+import {dashboardBaseUrl, type DashboardAddress} from '../../state/daemons.js'
 import {readDashboardToken} from './credentials.js'
 
 export interface DashboardLogin extends LoginLink {
@@ -43,4 +44,28 @@ export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): R
     addresses,
     fingerprint,
   }))
+}
+
+interface StartupLogin {
+  /** The dashboard token. */
+  readonly token: string
+  /** The state folder. */
+  readonly folder: string
+  /** ` --file FILE` for suggested commands, or an empty string. */
+  readonly fileWords: string
+  readonly isTerminal: boolean
+}
+
+/** Returns the lines that `serve` prints at startup. Only a terminal gets login links, because Docker and journald store output. */
+export function dashboardLines({fingerprint, urls}: DashboardAddress, login: StartupLogin, now: number): string[] {
+  const {fileWords, folder, isTerminal, token} = login
+  const links = urls.map((url) => (isTerminal ? createLoginLink(url, token, now).loginUrl : `${url}/`))
+  const command = `homelab autopilot dashboard${fileWords}`
+  return [
+    ...links.map((link) => `dashboard: ${link}`),
+    isTerminal
+      ? `a login link works once; to get another: ${command}`
+      : `to log in, run "${command}", or use the token in ${path.join(folder, 'dashboard-token')}`,
+    ...(fingerprint === undefined ? [] : [`certificate fingerprint (SHA-256): ${fingerprint}`]),
+  ]
 }

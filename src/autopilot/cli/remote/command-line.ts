@@ -28,6 +28,11 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:validate': (flags) => flags['online'] !== true,
 })
 
+/** Resolves an alias such as `autopilot:restore` to the ID of its command, so that forwarding rules need to know only that ID. */
+export function canonicalId(id: string, commands: Interfaces.Config['commands']): string {
+  return commands.find((command) => command.aliases.includes(id) && !command.aliases.includes(command.id))?.id ?? id
+}
+
 /** True if a command runs on this machine, even if its config file is deployed. All other commands are forwarded. */
 export function isLocal({flags, id}: TypedCommand): boolean {
   return flags['local'] === true || ALWAYS_LOCAL[id]?.(flags) === true

@@ -26,6 +26,7 @@ import {defined} from '../../../domain/defined.js'
 import {makePlan} from '../../../services/operation/plan.js'
 
 export default class AutopilotBackupRestore extends AutopilotCommand {
+  static override aliases = ['autopilot:restore']
   static override summary = 'Restore a service from a backup.'
   static override description = [
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',

@@ -1,0 +1,71 @@
+import fs from 'node:fs'
+import {Result} from 'neverthrow'
+
+import {failure, type Failure} from '../../../domain/failure.js'
+import {rotatedPaths} from './file.js'
+
+const ENTRY = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) ([^]*)$/
+/** A FIFO in place of the log would block without `O_NONBLOCK`. */
+const FLAGS = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
+
+export interface LogEntry {
+  /** ISO 8601. */
+  readonly time: string
+  readonly message: string
+}
+
+/** Reads the daemon's log incrementally, across rotations. */
+export class LogReader {
+  /** How many bytes of each file were read. The key is the inode, because rotation renames the files. */
+  #offsets = new Map<number, number>()
+
+  constructor(private readonly file: string) {}
+
+  /** Returns the entries written since the last call, oldest first. Fails with `unexpected` if a log file cannot be read. */
+  next(): Result<LogEntry[], Failure> {
+    const read = (): LogEntry[] => {
+      const offsets = new Map<number, number>()
+      const text = rotatedPaths(this.file).map((file) => this.#unreadText(file, offsets))
+      this.#offsets = offsets
+      return text.flatMap((lines) => parseEntries(lines))
+    }
+    return Result.fromThrowable(read, (error) =>
+      failure('unexpected', `cannot read the daemon log: ${(error as Error).message}`, {
+        hint: 'Run this command as the user that runs the daemon',
+      }),
+    )()
+  }
+
+  /** Returns the complete lines that were added to a file, and records the new position in `offsets`. */
+  #unreadText(file: string, offsets: Map<number, number>): string {
+    if (!fs.existsSync(file)) return ''
+    const descriptor = fs.openSync(file, FLAGS)
+    try {
+      const {ino, size} = fs.fstatSync(descriptor)
+      const known = offsets.get(ino) ?? this.#offsets.get(ino) ?? 0
+      // A shorter file was truncated, or is a new file with a reused inode.
+      const start = known > size ? 0 : known
+      const bytes = Buffer.alloc(size - start)
+      fs.readSync(descriptor, bytes, 0, bytes.length, start)
+      const length = bytes.lastIndexOf('\n') + 1
+      offsets.set(ino, start + length)
+      return bytes.toString('utf8', 0, length)
+    } finally {
+      fs.closeSync(descriptor)
+    }
+  }
+}
+
+/** True if a log entry contains the name of a service as a separate word, so `db` does not match `db-test`. */
+export function mentions({message}: LogEntry, service: string): boolean {
+  const literal = service.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
+  return new RegExp(String.raw`(?<![\w.-])${literal}(?![\w-]|\.\w)`).test(message)
+}
+
+/** Splits log text into entries. Indented lines continue the entry above them. */
+function parseEntries(text: string): LogEntry[] {
+  return text.split(/\n(?! {2})/).flatMap((entry) => {
+    const [, time, message = ''] = ENTRY.exec(entry) ?? []
+    return time === undefined ? [] : [{time, message: message.replaceAll('\n  ', '\n')}]
+  })
+}

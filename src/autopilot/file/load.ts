@@ -41,6 +41,8 @@ export interface AutopilotOptions {
   readonly signal: AbortSignal
   /** Text to validate instead of the contents of the config file. */
   readonly text?: string
+  /** Texts to check instead of those of files in `services.d`, by path. */
+  readonly serviceTexts?: ReadonlyMap<string, string>
   /** The guests of the cluster, for `guests: all`; absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
   /** Called when the config file in the current folder is ignored because the user has not approved it. */
@@ -98,7 +100,8 @@ export function writeAutopilotFile(
     fs.chmodSync(backupFile, 0o600)
   }
 
-  replaceFile(file, text, unique())
+  // A config file may be a link into a repository of dotfiles.
+  replaceFile(before === undefined ? file : fs.realpathSync(file), text, unique())
   return backupFile
 }
 
@@ -143,7 +146,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   )
   const more = serviceFiles(source.value).map((copy) => {
     const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
-    return servicesIn(original, copy, environment)
+    const replaced = options.serviceTexts?.get(original)
+    return servicesIn(original, replaced === undefined ? read(original, copy, environment) : ok(replaced))
   })
   const problems = [main, ...more].flatMap((result): Problem[] => (result.isErr() ? result.error : []))
   if (main.isErr() || problems.length > 0) return err(invalid(problems))
@@ -314,7 +318,8 @@ function checkSecretPermissions<T>(file: string, value: T, {uid}: AppEnvironment
   return open.length > 0 ? err(open) : ok(value)
 }
 
-function serviceFiles(file: string): string[] {
+/** Returns the paths of the files in the `services.d` folder next to a config file. */
+export function serviceFiles(file: string): string[] {
   const folder = path.join(path.dirname(file), 'services.d')
   if (!fs.existsSync(folder)) return []
   return fs
@@ -325,12 +330,8 @@ function serviceFiles(file: string): string[] {
 }
 
 /** Reads the services from a file in `services.d`, which may contain one service, a list, or several YAML documents. */
-function servicesIn(
-  file: string,
-  source: string,
-  environment: AppEnvironment,
-): Result<readonly RawService[], Problem[]> {
-  return read(file, source, environment)
+function servicesIn(file: string, content: Result<string, Problem[]>): Result<readonly RawService[], Problem[]> {
+  return content
     .andThen((text) =>
       parseEach<RawService>(text, file, {
         schema: serviceSchema,

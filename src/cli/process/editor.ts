@@ -28,7 +28,7 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
   const command = VISUAL?.trim() || EDITOR?.trim()
   if (!command && !(runtime.stdin.isTTY && runtime.stderr.isTTY)) {
     return fail('usage', 'cannot open an editor: not a terminal', {
-      hint: 'Set EDITOR to a non-interactive program, or use config set',
+      hint: 'Run the command in a terminal, or set EDITOR to a non-interactive program',
     })
   }
 
@@ -39,16 +39,17 @@ async function edit(text: string, fileName: string, runtime: Runtime): Promise<R
   const discard = () => fs.rm(folder, {recursive: true, force: true})
   await fs.writeFile(file, text, {mode: 0o600})
   const ended = await run(program, [...args, file], runtime)
-  if (ended !== 0) {
-    await discard()
-    return err(
-      typeof ended === 'number'
-        ? failure('refused', `editor ${program} exited with code ${ended}; nothing was changed`)
-        : failure('usage', `editor ${program} ${ended}`, {hint: 'Set EDITOR to an installed editor'}),
-    )
-  }
-
-  return readTextFile(file).map((edited) => ({text: edited, file, discard}))
+  const edited = await readTextFile(file)
+  if (ended === 0) return edited.map((content) => ({text: content, file, discard}))
+  const failed =
+    typeof ended === 'number'
+      ? failure('refused', `editor ${program} exited with code ${ended}; nothing was changed`)
+      : failure('usage', `editor ${program} ${ended}`, {hint: 'Set EDITOR to an installed editor'})
+  // The user may have saved before the editor failed.
+  if (edited.unwrapOr(text) !== text)
+    return err({...failed, hint: `Your text is in ${file}`, details: {editedFile: file}})
+  await discard()
+  return err(failed)
 }
 
 /** Runs the editor. Returns its exit code, or why it could not be started. If stdout is redirected, the editor uses stderr as its screen. */

@@ -19,7 +19,13 @@ const SELECTORS = new Set(['context', 'file', 'local', 'no-project'])
 
 /** Commands that work on the config file or the deployment itself, or that must work when the container is lost. */
 const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
+  'autopilot:add:alert': () => true,
+  'autopilot:add:check': () => true,
+  'autopilot:add:compose': () => true,
+  'autopilot:add:copy': () => true,
+  'autopilot:add:folder': () => true,
   'autopilot:deploy': () => true,
+  'autopilot:edit': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': () => true,
   'autopilot:schema': () => true,

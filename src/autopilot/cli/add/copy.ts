@@ -1,0 +1,129 @@
+import {randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {Secret} from '../../../domain/text/secret.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
+import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
+import {AutopilotInventory} from '../../hosts/proxmox.js'
+import {validName} from '../../settings/known-guest.js'
+import {repositoryAddress} from '../../settings/location.js'
+import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../settings/settings.js'
+import {destinationsOf} from '../../settings/target.js'
+import {doesAnswer, isSameAddress} from '../../state/backup-folder.js'
+import {checkWritable, isSameDisk, localPath} from './folders.js'
+
+/** A destination for copies, with the config key that its address belongs under. */
+export interface CopyAddress {
+  readonly key: 'repository' | 'root' | 'storage'
+  readonly address: string
+}
+
+/**
+ * Decides whether a typed destination is a restic URL, a folder or a Proxmox VE storage. Fails with `usage` if a URL contains a
+ * password.
+ */
+export function parseDestination(typed: string, environment: AppEnvironment): Result<CopyAddress, Failure> {
+  if (/\/\/[^/]*:[^/]*@/.test(typed)) {
+    return fail(
+      'usage',
+      'the URL of the destination contains a password, which other users can see in a command line',
+      {
+        hint: 'Put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in a file, and use: homelab autopilot add copy URL --environment-file FILE',
+      },
+    )
+  }
+
+  if (/^[a-z\d]+:/.test(typed)) return ok({key: 'repository', address: typed})
+  if (/^[A-Za-z][\w.-]*$/.test(typed)) return ok({key: 'storage', address: typed})
+  return ok({key: 'root', address: localPath(typed, environment)})
+}
+
+/** Returns the name of the folder or storage, or the kind of repository, such as `sftp`. */
+export function destinationName({address, key}: CopyAddress): string {
+  return validName(key === 'repository' ? address.split(':')[0]! : path.basename(address), 'copy')
+}
+
+export function newRepositoryPassword(): Secret {
+  return new Secret(randomBytes(24).toString('base64url'))
+}
+
+/** Fails with `already-exists` if the config file has a destination at this address. */
+export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddress): Result<void, Failure> {
+  const same = destinationsOf(settings).find(({backup}) =>
+    [backup.root, repositoryAddress(backup), backup.storage].some((other) => isSameAddress(address, other)),
+  )
+  if (same === undefined) return ok()
+  const use = same.isPrimary ? 'holds the backups themselves' : `is the destination ${same.name}`
+  return fail('already-exists', `${address} already ${use}`, {hint: 'Choose another disk, server or storage'})
+}
+
+/** Returns a warning if copies in a folder would be lost together with the system or with another destination. */
+export async function sharedDiskWarning(
+  folder: string,
+  name: string,
+  settings: AutopilotSettings,
+): Promise<string | undefined> {
+  const others = destinationsOf(settings).filter((other) => other.name !== name)
+  const disks = others.map((other) => ({
+    folder: folderOf(other.backup),
+    label: `the same disk as ${other.isPrimary ? 'the backups' : other.name}`,
+  }))
+  for (const disk of [...disks, {folder: '/', label: 'the system disk'}]) {
+    if (disk.folder === undefined || !(await doesAnswer(disk.folder)) || !isSameDisk(folder, disk.folder)) continue
+    return `${folder} is on ${disk.label}, so its copies would be lost with that disk. If it should be another disk, mount that disk and run: ${adoptCommand({name})}`
+  }
+
+  return undefined
+}
+
+/**
+ * Checks that copies can be stored at a destination. Unless `autopilot` is read-only, also prepares the destination as its first
+ * copy would: marks the disk and creates the restic repository. Fails with `not-found` for a missing folder or storage, with
+ * `permission` for a read-only folder, with `refused` for a disk that is not mounted, and with the failures of restic.
+ */
+export function prepareDestination(autopilot: Autopilot, destination: DestinationSettings): Async<void> {
+  const {backup} = destination
+  const create = autopilot.installation.folderUse === 'create'
+  const folder = folderOf(backup)
+  const repository = repositoryAddress(backup)
+  return safeTry(async function* () {
+    if (backup.storage !== undefined) {
+      const cluster = await autopilot.cluster()
+      const found = await cluster.asyncAndThen((pve) => pve.service(AutopilotInventory).draft(backup.storage))
+      const asFolder = `For a folder, write ./${backup.storage}`
+      yield* found.mapErr((failed) => ({...failed, hint: [asFolder, failed.hint].filter(Boolean).join('. ')}))
+    }
+
+    if (repository !== undefined) yield* await autopilot.programs.run({command: 'restic', args: ['version']})
+    if (folder !== undefined) {
+      yield* openMarkedFolder(folder, destination, autopilot, {create: false})
+      yield* checkConnected(folder)
+      yield* checkWritable(folder)
+      yield* openMarkedFolder(folder, destination, autopilot, {create})
+    }
+
+    if (repository !== undefined) {
+      const site = yield* locate(autopilot, destination, repository, create)
+      const opened = yield* create ? ensureRepository(autopilot, site) : findRepository(autopilot, site)
+      // Only reading from an existing repository proves that the password is right.
+      if (opened !== undefined) yield* opened.repository.identify()
+    }
+
+    return ok()
+  })
+}
+
+/** A new folder on a mounted disk is created. A missing folder on the system disk is more likely a missing mount point. */
+function checkConnected(folder: string): Result<void, Failure> {
+  if (fs.existsSync(folder) || !isSameDisk(folder, '/')) return ok()
+  return fail('not-found', `${folder} does not exist`, {hint: 'Mount its disk or create the folder, and try again'})
+}
+
+function folderOf({repository, root}: BackupSettings): string | undefined {
+  return repository !== undefined && path.isAbsolute(repository) ? repository : root
+}

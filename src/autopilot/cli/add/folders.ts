@@ -1,0 +1,62 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../catalog/payload.js'
+import {query, tagged} from '../../programs/paths.js'
+import {addressOf, type Programs, type RemoteHost} from '../../programs/program.js'
+
+/** Looks only three levels deep, so that a large folder does not delay the command. */
+const INSPECT = `if [ ! -e "$1" ]; then printf 'missing %s\\0' "$1"
+elif [ ! -r "$1" ] || { [ -d "$1" ] && [ ! -x "$1" ]; }; then printf 'denied %s\\0' "$1"
+else find -H "$1" -maxdepth 3 ! -type l ! -readable -printf 'unreadable %p\\0' -quit 2>/dev/null || true; fi`
+
+/** Returns the absolute path for a typed one. No shell has expanded the `~` in an answer to a question. */
+export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
+  return path.resolve(
+    cwd,
+    typed.replace(/^~(?=\/|$)/, () => home),
+  )
+}
+
+/**
+ * Checks that a folder can be backed up, and returns warnings. Fails with `not-found` if the folder is missing, with `permission`
+ * if it cannot be read, and with the failure of SSH if its host is unreachable.
+ */
+export function checkReadable(folder: string, host: RemoteHost | undefined, programs: Programs): Async<string[]> {
+  const where = host === undefined ? '' : ` on ${addressOf(host)}`
+  return safeTry(async function* () {
+    const records = yield* query(INSPECT, ['sh', folder], host, programs)
+    if (tagged(records, 'missing').length > 0)
+      return fail('not-found', `${folder} does not exist${where}`, {
+        hint: 'Check the path, and that its disk is mounted',
+      })
+    if (tagged(records, 'denied').length > 0)
+      return fail('permission', `cannot read ${folder}${where}`, {hint: 'Use a login that can read the folder'})
+    return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${where}, so it cannot be backed up`))
+  })
+}
+
+/** Returns a folder if it exists, or else its closest parent that does. */
+export function closestExisting(folder: string): string {
+  return fs.existsSync(folder) ? folder : closestExisting(path.dirname(folder))
+}
+
+/** Fails with `permission` if backups cannot be stored in a folder on this machine. The folder need not exist yet. */
+export function checkWritable(folder: string): Result<void, Failure> {
+  try {
+    // With the slash, a regular file fails as well.
+    fs.accessSync(`${closestExisting(folder)}/`, fs.constants.W_OK | fs.constants.X_OK)
+    return ok()
+  } catch (error) {
+    return fail('permission', `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`, {
+      hint: 'Choose another folder, or make this one writable for your user',
+    })
+  }
+}
+
+/** True if two folders on this machine are on the same filesystem, or would be once they are created. */
+export function isSameDisk(first: string, second: string): boolean {
+  return fs.statSync(closestExisting(first)).dev === fs.statSync(closestExisting(second)).dev
+}

@@ -1,0 +1,98 @@
+import fs from 'node:fs'
+import type {Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Typed} from '../../../cli/ask-missing.js'
+import type {Answers, Question} from '../../../cli/terminal/questions.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {webAddress} from '../../settings/fields.js'
+import {destinationName, parseDestination} from './copy.js'
+import {checkWritable, localPath} from './folders.js'
+
+/** The questions that `autopilot init` and `autopilot add` share. Each command stores the answer under its own key. */
+
+export const PUBLIC_NTFY = 'https://ntfy.sh'
+
+/** Without this, a question would offer the values of shell completion. */
+export const typedAnswer = {choices: () => []}
+
+/** Drops the questions that the command line has answered. */
+export function unanswered(questions: readonly Question[], {args, flags}: Typed): Question[] {
+  return questions.filter(({key}) => (key.startsWith('--') ? flags[key.slice(2)] : args[key]) === undefined)
+}
+
+/** @param isLocal false if the folder is on an SSH host, so that it cannot be checked while the user types */
+export function folderQuestion(key: string, environment: AppEnvironment, isLocal = true): Question {
+  return {
+    ...typedAnswer,
+    key,
+    ask: 'Folder to back up:',
+    check: (text) => (!isLocal || fs.existsSync(localPath(text, environment)) ? undefined : `${text} does not exist`),
+  }
+}
+
+export function rootQuestion(environment: AppEnvironment): Question {
+  return {
+    ...typedAnswer,
+    key: '--root',
+    ask: 'Folder to store file backups in, ideally on another disk:',
+    check: (text) => problemOf(checkWritable(localPath(text, environment))),
+  }
+}
+
+export function destinationQuestion(key: string, environment: AppEnvironment): Question {
+  return {
+    ...typedAnswer,
+    key,
+    ask: 'Folder or restic URL for the copies, e.g. /mnt/usb:',
+    check: (text) => problemOf(parseDestination(text, environment)),
+  }
+}
+
+export function ntfyServerQuestion(key: string): Question {
+  return {
+    ...typedAnswer,
+    key,
+    ask: 'ntfy server (press Enter, or type the URL of your own):',
+    usual: () => PUBLIC_NTFY,
+    check: (text) => (webAddress.safeParse(text).success ? undefined : 'enter a URL such as https://ntfy.lan'),
+  }
+}
+
+/** Returns the questions of `autopilot add copy`. If the destination was given, the defaults apply to the rest. */
+export function copyQuestions(typed: Typed, environment: AppEnvironment): Question[] {
+  if (typed.args['destination'] !== undefined) return []
+  const parsed = (answers: Answers) => parseDestination(answers['destination']?.[0] ?? '', environment)
+  const isFolder = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.key === 'root'
+  const questions: Question[] = [
+    destinationQuestion('destination', environment),
+    {
+      key: '--removable',
+      ask: 'Is the disk always connected?',
+      when: isFolder,
+      choices: () => [
+        {value: '', text: 'Always', details: 'a missing disk is reported as a problem'},
+        {value: 'yes', text: 'Now and then', details: 'you get an alert when its newest copy is too old'},
+      ],
+    },
+    {
+      key: '--encrypt',
+      ask: 'Encrypt the copies?',
+      when: isFolder,
+      choices: () => [
+        {value: '', text: 'No', details: 'anyone who has the disk can read the copies'},
+        {value: 'yes', text: 'Yes', details: 'needs restic; a restore needs the password from your recovery kit'},
+      ],
+    },
+    {
+      ...typedAnswer,
+      key: '--name',
+      ask: 'Destination name:',
+      usual: (answers) => parsed(answers).map(destinationName).unwrapOr(undefined),
+    },
+  ]
+  return unanswered(questions, typed)
+}
+
+function problemOf(result: Result<unknown, Failure>): string | undefined {
+  return result.isErr() ? result.error.message : undefined
+}

@@ -1,0 +1,153 @@
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {textFlag, textsFlag} from '../../../cli/flags.js'
+import type {Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Async} from '../../catalog/payload.js'
+import type {Insertion} from '../../file/insert.js'
+import {isWithin} from '../../programs/paths.js'
+import {addressOf, hostOf} from '../../programs/program.js'
+import type {Fields} from '../../services/kind.js'
+import {sshAddress} from '../../settings/fields.js'
+import {validName} from '../../settings/known-guest.js'
+import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.js'
+import {primaryTarget, storesFiles} from '../../settings/target.js'
+import {AddCommand, addFlags, checkName, type Addition} from './command.js'
+import {checkReadable, checkWritable, localPath} from './folders.js'
+import {rootQuestion, typedAnswer, unanswered} from './questions.js'
+
+export const serviceFlags = {
+  name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
+  host: textFlag('SSH host that has the folder, e.g. root@nas. Default: this machine.', 'HOST'),
+  exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
+  root: textFlag('Folder on this machine in which to store file backups. Required if the config file has none.', 'DIR'),
+  ...addFlags,
+}
+
+interface ServiceFlags {
+  readonly name?: string | undefined
+  readonly host?: string | undefined
+  readonly exclude?: readonly string[] | undefined
+  readonly root?: string | undefined
+}
+
+/** What differs between a folder and a Compose project. */
+interface NewService {
+  readonly noun: string
+  readonly type: string
+  readonly folder: string
+  readonly name: string
+  readonly settings: Fields
+  /** True if a service on the same host already backs up the same data. */
+  isSame(service: ServiceSettings): boolean
+}
+
+/** Base of the commands that add a service whose files are backed up. */
+export abstract class AddServiceCommand extends AddCommand {
+  /** Asks for the path. If the path was given, the name is not asked for either. */
+  protected abstract pathQuestion(host: string | undefined): Question
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    const {backup} = await this.fileAlone()
+    const name: Question = {
+      ...typedAnswer,
+      key: '--name',
+      ask: 'Service name:',
+      usual: (answers) => serviceName(localPath(answers['path']?.[0] ?? '', this.environment)),
+    }
+    const questions = [
+      ...(typed.args['path'] === undefined ? [this.pathQuestion(hostFlag(typed.flags)), name] : []),
+      ...(storesFiles(backup) ? [] : [rootQuestion(this.environment)]),
+    ]
+    return unanswered(questions, typed)
+  }
+
+  /** Returns the absolute path of the folder on its host. */
+  protected folderOf(typed: string, flags: ServiceFlags): string {
+    const host = hostFlag(flags)
+    if (host === undefined) {
+      const folder = localPath(typed, this.environment)
+      this.refuseIfDeployed(folder, 'Name the machine that has the folder: --host USER@HOST')
+      return folder
+    }
+
+    if (!sshAddress.safeParse(host).success)
+      this.fail('usage', `--host: invalid value "${host}"`, {hint: 'Use an SSH address such as root@nas'})
+    if (!typed.startsWith('/')) this.fail('usage', `a path on ${host} must be absolute, but ${typed} is not`)
+    return path.posix.resolve(typed)
+  }
+
+  protected serviceAddition(service: NewService, flags: ServiceFlags): Addition {
+    const {folder, name, noun, settings, type} = service
+    const host = hostFlag(flags)
+    const address = addressOf(host === undefined ? undefined : hostOf(host))
+    const root = flags.root === undefined ? undefined : localPath(flags.root, this.environment)
+    const entry = {name, type, ...defined({host}), ...settings, ...defined({exclude: flags.exclude})}
+    return {
+      noun,
+      name,
+      insertions(current) {
+        const same = current.services.find((other) => addressOf(other.host) === address && service.isSame(other))
+        if (same !== undefined) {
+          return fail('already-exists', `${folder} already belongs to the service ${same.name}`, {
+            hint: 'To change that service: homelab autopilot edit',
+          })
+        }
+
+        return checkName('service', name, [...current.services, ...current.skipped])
+          .andThen(() => rootInsertions(current, root))
+          .map((insertions) => [...insertions, {keys: ['services'], value: [entry]}])
+      },
+      test: (autopilot) => this.testService(service, autopilot),
+      next: ['back it up now', `backup run ${name}`],
+    }
+  }
+
+  private testService({folder, name}: NewService, autopilot: Autopilot): Async<string> {
+    const {drivers, programs, settings} = autopilot
+    const service = settings.services.find((candidate) => candidate.name === name)!
+    const isDeployed = this.container !== undefined
+    const warn = (text: string): Promise<void> => this.warning(text)
+    return safeTry(async function* () {
+      for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
+      yield* drivers.source(service).check()
+      // The backup folder of a deployed autopilot is in its container.
+      if (isDeployed) return ok(`${folder} is readable`)
+      const destination = yield* drivers.destination(primaryTarget(settings, service))
+      const address = yield* destination.describe()
+      const {root} = settings.backup
+      if (root !== undefined && service.host === undefined && isWithin(folder, root))
+        return fail('usage', `${folder} is inside the backup folder ${root}`, {hint: 'Choose a folder outside of it'})
+      if (destination.folder !== undefined) yield* checkWritable(destination.folder)
+      return ok(`${folder} is readable, and its backups go to ${address}`)
+    })
+  }
+}
+
+/** Returns the default name of the service for a folder. */
+export function serviceName(folder: string): string {
+  return validName(path.basename(folder), 'folder')
+}
+
+/** `autopilot init --host` calls this machine `localhost`, so that works here too. */
+function hostFlag({host}: {readonly host?: unknown}): string | undefined {
+  return typeof host === 'string' && host !== 'localhost' ? host : undefined
+}
+
+/** Sets `backup.root` for the first service with files. Changing it later would hide the existing backups. */
+function rootInsertions({backup}: AutopilotSettings, root: string | undefined): Result<Insertion[], Failure> {
+  if (storesFiles(backup)) {
+    if (root === undefined || root === backup.root) return ok([])
+    return fail('conflict', '--root: the config file already has a destination for file backups', {
+      hint: 'Omit --root. To store backups in a second destination: homelab autopilot add copy',
+    })
+  }
+
+  if (root !== undefined) return ok([{keys: ['backup', 'root'], value: root}])
+  return fail('usage', 'the config file has no folder for file backups yet', {
+    hint: 'Choose one with --root, e.g. --root /mnt/backups',
+  })
+}

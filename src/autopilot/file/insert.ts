@@ -1,0 +1,158 @@
+import {isDeepStrictEqual} from 'node:util'
+import {ok, type Result} from 'neverthrow'
+import {isMap, isNode, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
+import {fail, type Failure} from '../../domain/failure.js'
+import {inline} from './draft.js'
+
+type Path = readonly (number | string)[]
+type Container = Record<number | string, unknown>
+
+/** A setting to add to a config file. */
+export interface Insertion {
+  /** The service that gets the setting. Default: the top level of the config file. */
+  readonly service?: string
+  readonly keys: readonly string[]
+  /** The items of an array are appended to the list at `keys`. Any other value needs a key that is not set yet. */
+  readonly value: unknown
+}
+
+/** True if a config file, or a file in `services.d`, has an entry for a service. */
+export function definesService(text: string, name: string): boolean {
+  return servicePath(valuesOf(text), name) !== undefined
+}
+
+/**
+ * Adds a setting to YAML text, and keeps its comments and layout. Fails with `not-supported` if the new text would differ in
+ * anything else, as happens when the target is shared through an anchor.
+ */
+export function insertSetting(text: string, {keys, service, value}: Insertion): Result<string, Failure> {
+  const before = valuesOf(text)
+  const parent = service === undefined ? sectionPath(before, keys[0]!) : servicePath(before, service)
+  if (parent !== undefined) {
+    const [index, ...path] = [...parent, ...keys]
+    const after = insertInto(text, documentsOf(text)[Number(index)]?.contents, path, value)
+    if (after !== undefined && isDeepStrictEqual(valuesOf(after), withValue(before, [...parent, ...keys], value)))
+      return ok(after)
+  }
+
+  return fail(
+    'not-supported',
+    `cannot add ${keys.join('.')} without changing other settings, e.g. through a YAML anchor`,
+    {
+      hint: `Add ${inline(value)} by hand: homelab autopilot edit`,
+    },
+  )
+}
+
+function documentsOf(text: string) {
+  return parseAllDocuments(text, {merge: true})
+}
+
+/** Returns the value of each YAML document, or nothing if the text is invalid. */
+function valuesOf(text: string): unknown[] {
+  const documents = documentsOf(text)
+  return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())
+}
+
+function valueAt(root: unknown, path: Path): unknown {
+  return path.reduce((value, key) => (value as Container | null | undefined)?.[key], root)
+}
+
+/** Returns a copy of `root` with the insertion. Values that are shared through an anchor change in one place only. */
+function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
+  if (key === undefined) return Array.isArray(root) ? root.concat(value) : value
+  const inner = withValue(valueAt(root, [key]), rest, value)
+  return Array.isArray(root) ? root.with(Number(key), inner) : {...(root as Container), [key]: inner}
+}
+
+/** A top-level key may also be under `global`. Paths start with the index of the YAML document. */
+function sectionPath(documents: readonly unknown[], key: string): Path {
+  return valueAt(documents, [0, 'global', key]) === undefined ? [0] : [0, 'global']
+}
+
+function servicePath(documents: readonly unknown[], name: string): Path | undefined {
+  const itemsAt = (path: Path): Path[] => {
+    const list = valueAt(documents, path)
+    return Array.isArray(list) ? list.map((_, index) => [...path, index]) : []
+  }
+  const candidates = documents.flatMap((_, index) => [
+    [index],
+    ...itemsAt([index]),
+    ...itemsAt([index, 'services']),
+    ...itemsAt([index, 'global', 'services']),
+  ])
+  return candidates.find((path) => valueAt(documents, [...path, 'name']) === name)
+}
+
+/** Follows the path as far as it exists, and adds the rest. Returns undefined for a node that cannot be extended. */
+function insertInto(text: string, node: unknown, path: Path, value: unknown): string | undefined {
+  const [key, ...rest] = path
+  if (isSeq(node)) {
+    if (key !== undefined) return insertInto(text, node.items[Number(key)], rest, value)
+    const items = [value].flat().map((item) => inline(item))
+    return node.flow ? appendInline(text, node, items.join(', ')) : appendLines(text, node, blockLines([], value))
+  }
+
+  if (!isMap(node) || key === undefined) return undefined
+  const pair = node.items.find((item) => isScalar(item.key) && item.key.value === key)
+  if (pair === undefined) {
+    if (!node.flow) return appendLines(text, node, blockLines(path, value))
+    return appendInline(text, node, `${key}: ${inline(withValue(undefined, rest, value))}`)
+  }
+
+  const [start, end] = rangeOf(pair.value)
+  const isEmpty = /^(?:|~|null|\[\s*\]|\{\s*\})$/.test(text.slice(start, end))
+  if (!isEmpty) return insertInto(text, pair.value, rest, value)
+  if (node.flow) return text.slice(0, start) + inline(withValue(undefined, rest, value)) + text.slice(end)
+  return fillEmptyKey(text, pair, blockLines(rest, value))
+}
+
+function blockLines([key, ...rest]: Path, value: unknown): string[] {
+  if (key === undefined) return Array.isArray(value) ? value.map((item) => `- ${inline(item)}`) : [inline(value)]
+  if (rest.length === 0 && !Array.isArray(value)) return [`${key}: ${inline(value)}`]
+  return [`${key}:`, ...blockLines(rest, value).map((line) => `  ${line}`)]
+}
+
+function appendInline(text: string, node: YAMLMap | YAMLSeq, item: string): string {
+  const isEmpty = node.items.length === 0
+  const position = isEmpty ? rangeOf(node)[0] + 1 : contentEnd(node.items.at(-1))
+  return `${text.slice(0, position)}${isEmpty ? '' : ', '}${item}${text.slice(position)}`
+}
+
+function appendLines(text: string, node: YAMLMap | YAMLSeq, lines: readonly string[]): string {
+  return insertLines(text, contentEnd(node), columnOf(text, rangeOf(node)[0]), lines)
+}
+
+function fillEmptyKey(text: string, {key, value}: Pair, lines: readonly string[]): string {
+  const [start, end] = rangeOf(value)
+  const [keyStart, keyEnd] = rangeOf(key)
+  const cleared = start === end ? text : text.slice(0, start).replace(/ +$/, '') + text.slice(end)
+  return insertLines(cleared, keyEnd, columnOf(text, keyStart) + 2, lines)
+}
+
+/** Inserts lines below the line that contains the character before `position`. */
+function insertLines(text: string, position: number, column: number, lines: readonly string[]): string {
+  const lineBreak = text.includes('\r\n') ? '\r\n' : '\n'
+  const complete = text.endsWith('\n') ? text : text + lineBreak
+  const nextLine = complete.indexOf('\n', position - 1) + 1
+  const added = lines.map((line) => ' '.repeat(column) + line + lineBreak).join('')
+  return complete.slice(0, nextLine) + added + complete.slice(nextLine)
+}
+
+/** Returns where the last value of a node or pair ends. The range of a block also covers the comments that follow it. */
+function contentEnd(item: unknown): number {
+  if ((isMap(item) || isSeq(item)) && !item.flow) return contentEnd(item.items.at(-1))
+  if (isNode(item)) return rangeOf(item)[1]
+  const {key, value} = item as Pair
+  const [start, end] = rangeOf(value)
+  return start === end ? rangeOf(key)[1] + 1 : contentEnd(value)
+}
+
+function rangeOf(node: unknown): readonly [start: number, end: number] {
+  const [start = 0, end = 0] = (isNode(node) && node.range) || []
+  return [start, end]
+}
+
+function columnOf(text: string, position: number): number {
+  return position - (text.slice(0, position).lastIndexOf('\n') + 1)
+}

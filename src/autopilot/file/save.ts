@@ -1,0 +1,69 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, type Result, type ResultAsync} from 'neverthrow'
+import {approvedProject, changedSinceApproval} from '../../config/approved-copy.js'
+import {digestOf, isFile} from '../../config/autopilot-files.js'
+import {withFileLock} from '../../config/file-lock.js'
+import {secretsFolder, type AppEnvironment} from '../../config/locations.js'
+import {approve} from '../../config/project-approval.js'
+import {replaceFile} from '../../config/replace-file.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {decodeText} from '../../domain/text/decode.js'
+
+/**
+ * Changes a config file or its `services.d` while no other command does. An approved project stays approved, because the user has
+ * asked for the change. Fails with `locked` if another command keeps the lock, with `config-invalid` if the files cannot be
+ * written, and with the failure of `change`.
+ */
+export function changeConfig<T>(
+  file: string,
+  environment: AppEnvironment,
+  change: () => PromiseLike<Result<T, Failure>> | Result<T, Failure>,
+): ResultAsync<T, Failure> {
+  return withFileLock(`${file}.lock`, async () => {
+    const wasApproved = approvedProject(file, environment)?.isCurrent === true
+    try {
+      const changed = await change()
+      if (changed.isErr() || !wasApproved) return changed
+      return (await approve(file, digestOf(file), environment)).map(() => changed.value)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).syscall === undefined) throw error
+      return err(unwritable(file, error))
+    }
+  })
+}
+
+/**
+ * Returns the text of a config file that is about to be changed. Fails with `not-found` if the file is missing, with `refused` if it
+ * has unapproved changes, with `config-invalid` if this user cannot replace it, and with the failure of `decodeText`.
+ */
+export function checkEditable(file: string, environment: AppEnvironment): Result<string, Failure> {
+  if (!isFile(file)) return fail('not-found', `${file} does not exist`, {hint: 'To create it: homelab autopilot init'})
+  try {
+    if (approvedProject(file, environment)?.isCurrent === false) return err(changedSinceApproval(file))
+    fs.accessSync(path.dirname(fs.realpathSync(file)), fs.constants.W_OK)
+    return decodeText(fs.readFileSync(file), file)
+  } catch (error) {
+    return err(unwritable(file, error))
+  }
+}
+
+function unwritable(file: string, error: unknown): Failure {
+  return failure('config-invalid', `cannot write ${file}: ${(error as Error).message}`, {
+    hint: 'Check the free space, and run the command as the owner of the config folder',
+  })
+}
+
+/** Returns a path in the secrets folder that is not in use, because another config file may need the existing secrets. */
+export function unusedSecretFile(name: string, environment: AppEnvironment): string {
+  const plain = path.join(secretsFolder(environment), name.replaceAll(/[^\w.-]/g, '-'))
+  let file = plain
+  for (let count = 2; fs.existsSync(file); count++) file = `${plain}-${count}`
+  return file
+}
+
+/** Writes a secret to a file that only its owner can read. */
+export function writeSecret(file: string, value: string, environment: AppEnvironment): void {
+  fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
+  replaceFile(file, `${value}\n`, environment.unique())
+}

@@ -1,0 +1,95 @@
+import {isDeepStrictEqual} from 'node:util'
+import {Args, Flags} from '@oclif/core'
+import {ok} from 'neverthrow'
+
+import {CHECKS} from '../../../autopilot/checks/list.js'
+import {probe} from '../../../autopilot/checks/probe.js'
+import {push} from '../../../autopilot/checks/push.js'
+import {AddCommand, addFlags, checkName, fileWithService, type Addition} from '../../../autopilot/cli/add/command.js'
+import {unanswered} from '../../../autopilot/cli/add/questions.js'
+import {kindQuestions, readSettings, settingFlags} from '../../../autopilot/cli/add/setting-flags.js'
+import type {HealthCheck} from '../../../autopilot/settings/health-check.js'
+import type {AutopilotSettings} from '../../../autopilot/settings/settings.js'
+import type {Typed} from '../../../cli/ask-missing.js'
+import type {Question} from '../../../cli/terminal/questions.js'
+import {fail} from '../../../domain/failure.js'
+import {didYouMean} from '../../../domain/text/suggest.js'
+
+const KINDS = CHECKS.filter(({settings}) => settings !== undefined)
+
+export default class AutopilotAddCheck extends AddCommand {
+  static override summary = 'Add a health check to a service.'
+  static override description =
+    'Runs the health check once, and adds it to the config file if it passes. The daemon then runs it every minute. To monitor something that is not a service yet, such as a router, use --new.'
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> nextcloud http --url https://cloud.lan/status.php',
+    '<%= config.bin %> <%= command.id %> db tcp --host db.lan --port 5432',
+    '<%= config.bin %> <%= command.id %> router ping --host 192.168.1.1 --new',
+  ]
+  static override args = {
+    service: Args.string({description: 'Service to check.', required: true}),
+    type: Args.string({description: 'Type of the check.', options: KINDS.map(({type}) => type), required: true}),
+  }
+  static override flags = {
+    new: Flags.boolean({description: 'Create the service. It is monitored, but not backed up.'}),
+    ...settingFlags(KINDS),
+    ...addFlags,
+  }
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    const {services} = await this.autopilotFile()
+    const choices = typed.flags['new'] ? [] : services.map(({name, type}) => ({value: name, text: `${name}  ${type}`}))
+    return [
+      ...unanswered([{key: 'service', ask: 'Service to check:', choices: () => choices}], typed),
+      ...kindQuestions('Type of health check:', KINDS, typed),
+    ]
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotAddCheck)
+    const name = args.service
+    const kind = KINDS.find(({type}) => type === args.type)!
+    const check = {type: kind.type, ...this.unwrap(readSettings(kind, KINDS, flags, this.runtime.cwd))}
+    const addition: Addition = {
+      noun: 'health check for',
+      name,
+      insertions(settings) {
+        const services = [...settings.services, ...settings.skipped]
+        const asService = (fields: object) => [{keys: ['services'], value: [{name, ...fields, health_checks: [check]}]}]
+        if (flags.new)
+          return checkName('service', name, services, 'Omit --new').map(() =>
+            asService({type: 'generic', backup: false}),
+          )
+        const service = settings.services.find((candidate) => candidate.name === name && !candidate.isGone)
+        if (service === undefined) {
+          const names = settings.services.map((other) => other.name)
+          const hint = didYouMean(name, names) || 'To create a service that is only monitored, add --new'
+          return fail('not-found', `service "${name}" not found in ${settings.file}`, {hint})
+        }
+
+        // With `guests: all`, a guest has no entry until it needs settings of its own.
+        if (fileWithService(settings.file, name) === undefined)
+          return ok(asService({type: service.type, vmid: service.vmid}))
+        return ok([{service: name, keys: ['health_checks'], value: [check]}])
+      },
+      async test({programs, settings}) {
+        if (kind === push) return ok(`the dashboard page of ${name} will show the URL for your script`)
+        const problem = await probe(checksOf(settings, name).at(-1)!, programs)
+        if (problem === undefined) return ok(`the ${kind.type} check passes`)
+        return fail('check-failed', `the ${kind.type} check fails: ${problem}`)
+      },
+      next: [`run all checks of ${name}`, `check ${name}`],
+    }
+    const before = checksOf(await this.autopilotFile(), name)
+    const after = checksOf(await this.settingsWith(addition), name)
+    if (after.slice(0, -1).some((other) => isDeepStrictEqual(other, after.at(-1))))
+      this.fail('already-exists', `${name} already has this ${kind.type} check`)
+    if (after.length <= before.length)
+      await this.warning(`the new check replaces the built-in ${before[0]?.type} check of ${name}`)
+    return this.add(addition, flags)
+  }
+}
+
+function checksOf({monitoring}: AutopilotSettings, service: string): readonly HealthCheck[] {
+  return monitoring.services.find(({name}) => name === service)?.checks ?? []
+}

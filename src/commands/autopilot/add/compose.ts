@@ -1,0 +1,85 @@
+import path from 'node:path'
+import {Args} from '@oclif/core'
+
+import type {Addition} from '../../../autopilot/cli/add/command.js'
+import {AddServiceCommand, serviceFlags, serviceName} from '../../../autopilot/cli/add/service-command.js'
+import {proposeDatabases} from '../../../autopilot/cli/init/databases.js'
+import {databaseLines} from '../../../autopilot/cli/output/databases.js'
+import {discoverApplications} from '../../../autopilot/programs/docker/discovery.js'
+import {hostOf} from '../../../autopilot/programs/program.js'
+import {textFlag} from '../../../cli/flags.js'
+import type {Choice, Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
+
+export default class AutopilotAddCompose extends AddServiceCommand {
+  static override summary = 'Add a Docker Compose project to the backups.'
+  static override description = [
+    'Checks that Docker finds the project, lists its databases, and adds a service for it to the config file. The autopilot then backs up the project folder, its volumes and its bind mounts, and monitors its containers.',
+    'To add all projects of a host at once, use `homelab autopilot init --host HOST`.',
+  ].join('\n\n')
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> /srv/paperless',
+    '<%= config.bin %> <%= command.id %> /srv/immich --host root@docker1',
+  ]
+  static override args = {path: Args.string({description: 'Project folder or Compose file.', required: true})}
+  static override flags = {
+    project: textFlag('Project name, if several projects were started from the folder with -p.', 'NAME'),
+    ...serviceFlags,
+  }
+
+  protected override pathQuestion(host: string | undefined): Question {
+    return {key: 'path', ask: 'Folder of the Compose project:', choices: () => this.newProjects(host)}
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotAddCompose)
+    const {project} = flags
+    const compose = this.folderOf(args.path, flags)
+    const name = flags.name ?? project ?? serviceName(projectFolder(compose))
+    const additionWith = (consistency?: 'pause'): Addition =>
+      this.serviceAddition(
+        {
+          noun: 'Compose project',
+          type: 'docker',
+          folder: compose,
+          name,
+          settings: {compose, ...defined({project, consistency})},
+          isSame: (other) =>
+            projectFolder(other.compose ?? '') === projectFolder(compose) &&
+            (other.project === project || project === undefined),
+        },
+        flags,
+      )
+    const needsPause = !flags['skip-test'] && (await this.needsPause(additionWith()))
+    return this.add(additionWith(needsPause ? 'pause' : undefined), flags)
+  }
+
+  /** Lists the databases of the project. Returns true if one has no dump, so that it must be paused during backups. */
+  private async needsPause(addition: Addition): Promise<boolean> {
+    const {programs, settings} = await this.openWith(await this.settingsWith(addition), 'read')
+    const service = settings.services.find(({name}) => name === addition.name)!
+    this.progress.start(`find the databases of ${service.name}`)
+    const proposal = await proposeDatabases(service, programs)
+    this.progress.stop()
+    // If the project itself is missing, the test reports that next.
+    if (proposal.isErr()) return false
+    for (const line of databaseLines(service.name, proposal.value.plans)) this.note(line)
+    return proposal.value.isPaused
+  }
+
+  /** Returns the projects of a host that are not in the config file yet. If there are none, the path is typed. */
+  private async newProjects(host: string | undefined): Promise<Choice[]> {
+    const {programs, settings} = await this.open()
+    const found = await discoverApplications(host === undefined ? undefined : hostOf(host), programs).unwrapOr([])
+    const folders = found.flatMap((application) =>
+      'compose' in application.settings ? application.settings.compose : [],
+    )
+    return [...new Set(folders)]
+      .filter((folder) => !settings.services.some(({compose}) => compose === folder))
+      .map((folder) => ({value: folder, text: folder}))
+  }
+}
+
+function projectFolder(compose: string): string {
+  return /\.ya?ml$/.test(compose) ? path.dirname(compose) : compose
+}

@@ -1,0 +1,107 @@
+import {Args, Flags} from '@oclif/core'
+
+import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/cli/add/command.js'
+import {
+  checkNewAddress,
+  destinationName,
+  newRepositoryPassword,
+  parseDestination,
+  prepareDestination,
+  sharedDiskWarning,
+} from '../../../autopilot/cli/add/copy.js'
+import {localPath} from '../../../autopilot/cli/add/folders.js'
+import {copyQuestions} from '../../../autopilot/cli/add/questions.js'
+import {destinationsOf} from '../../../autopilot/settings/target.js'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {textFlag} from '../../../cli/flags.js'
+import type {Question} from '../../../cli/terminal/questions.js'
+import {secretFrom} from '../../../cli/terminal/secret.js'
+import {defined} from '../../../domain/defined.js'
+
+const REMOVABLE_MAX_AGE = '10d'
+
+export default class AutopilotAddCopy extends AddCommand {
+  static override summary = 'Add a second destination for backups, such as a USB disk.'
+  static override description = [
+    'Checks that the destination is writable, prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
+    'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
+  ].join('\n\n')
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/usb --removable',
+    '<%= config.bin %> <%= command.id %> sftp:me@example.org:/homelab --name offsite',
+    '<%= config.bin %> <%= command.id %> s3:s3.example.org/bucket --environment-file s3.env',
+  ]
+  static override args = {
+    destination: Args.string({description: 'Folder, restic repository URL or Proxmox VE storage.', required: true}),
+  }
+  static override flags = {
+    name: textFlag('Name of the destination. Default: derived from its address.', 'NAME'),
+    removable: Flags.boolean({description: `The disk may be unplugged. Short for --max-age ${REMOVABLE_MAX_AGE}.`}),
+    'max-age': textFlag('Let the destination be offline until its newest copy is this old.', 'DURATION'),
+    place: textFlag('Physical location of the destination, such as home or office.', 'LOCATION'),
+    encrypt: Flags.boolean({description: 'Encrypt the copies in a folder with a password that is not on its disk.'}),
+    'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),
+    'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
+    ...addFlags,
+  }
+
+  protected override readonly needsGuests = false
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    await this.fileAlone()
+    return copyQuestions(typed, this.environment)
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotAddCopy)
+    const {'environment-file': variables, 'password-file': passwordFile} = flags
+    const copy = this.unwrap(parseDestination(args.destination, this.environment))
+    const {address, key} = copy
+    const name = flags.name ?? destinationName(copy)
+    const isEncrypted = key === 'repository' || flags.encrypt || passwordFile !== undefined
+    if (key === 'storage' && isEncrypted) this.fail('usage', `cannot encrypt the Proxmox VE storage ${address}`)
+    if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
+    const password =
+      passwordFile === undefined
+        ? newRepositoryPassword()
+        : await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
+    const options = defined({
+      environment_file: variables && localPath(variables, this.environment),
+      max_age: flags['max-age'] ?? (flags.removable ? REMOVABLE_MAX_AGE : undefined),
+      place: flags.place,
+    })
+    const addition: Addition = {
+      noun: 'destination',
+      name,
+      secrets: isEncrypted ? {repository_password: password} : {},
+      insertions(settings, secretKeys) {
+        const entry = {name, [isEncrypted ? 'repository' : key]: address, ...secretKeys, ...options}
+        return checkNewAddress(settings, copy)
+          .andThen(() => checkName('destination', name, destinationsOf(settings)))
+          .map(() => [{keys: ['backup', 'copies'], value: [entry]}])
+      },
+      test: (autopilot, isDryRun) => {
+        const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
+        return prepareDestination(autopilot, destination).map(async () => {
+          const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined
+          if (warning !== undefined) await this.warning(warning)
+          return `${address} is ${isDryRun ? 'reachable' : 'ready for copies'}`
+        })
+      },
+      next: await this.nextStep(name),
+    }
+    const result = await this.add(addition, flags)
+    const saved = this.savedSecrets['repository_password']
+    if (saved !== undefined)
+      this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
+    return result
+  }
+
+  /** `backup copy` fails for a service that has no backup yet, while `backup run` also makes the copies. */
+  private async nextStep(name: string): Promise<Addition['next']> {
+    const {catalog, settings} = await this.open()
+    const services = settings.services.filter(({backup}) => backup)
+    const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
+    return hasBackups ? ['copy your backups now', `backup copy --to ${name}`] : ['back up and copy now', 'backup run']
+  }
+}

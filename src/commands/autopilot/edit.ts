@@ -1,0 +1,81 @@
+import path from 'node:path'
+import {ok} from 'neverthrow'
+
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {existingText, findAutopilotFile, writeAutopilotFile} from '../../autopilot/file/load.js'
+import {changeConfig, checkEditable} from '../../autopilot/file/save.js'
+import {reportFailure} from '../../cli/output/report.js'
+import {editText, type EditedText} from '../../cli/process/editor.js'
+import {fail, type Failure} from '../../domain/failure.js'
+
+export default class AutopilotEdit extends AutopilotCommand {
+  static override summary = 'Edit the autopilot config file, and validate it before saving.'
+  static override description = [
+    'Opens a copy of the config file in $VISUAL, $EDITOR or vi. When you close the editor, a valid copy replaces the config file, and a running daemon picks up the change. If the copy has errors, the command shows them and offers to edit it again.',
+    'If the config file changes while you edit, nothing is saved and the exit code is 6. Whenever your text is not saved, the command names the file that holds it.',
+  ].join('\n\n')
+  static override examples = ['<%= config.bin %> <%= command.id %>', 'EDITOR=nano <%= config.bin %> <%= command.id %>']
+
+  protected override readonly needsCurrentFile = true
+  /** The latest text that the user has closed the editor with. */
+  private edited: EditedText | undefined
+
+  async run(): Promise<object> {
+    await this.parse(AutopilotEdit)
+    const {environment} = this
+    const onUnapproved = (ignored: string): void =>
+      this.note(`ignoring ${ignored}; to approve it: homelab config trust ${ignored}`)
+    const file = this.unwrap(findAutopilotFile(environment, {file: this.file, onUnapproved}))
+    // The config file is not loaded, because it may be invalid.
+    const before = this.unwrap(checkEditable(file, environment))
+    const text = await this.editUntilValid(file, before)
+    if (text === before) {
+      await this.edited?.discard()
+      return this.present({file, changed: false}, {text: 'nothing was changed', nameKey: 'file'})
+    }
+
+    const saved = await changeConfig(file, environment, () =>
+      existingText(file) === before
+        ? ok(writeAutopilotFile(file, text, this.runtime.now(), environment))
+        : fail('conflict', `${file} was changed while you were editing it`, {
+            hint: 'Run the command again, and repeat your changes',
+          }),
+    )
+    if (saved.isErr()) this.failAndKeepText(saved.error)
+    await this.edited?.discard()
+    if (saved.value !== undefined) this.note(`the previous version is in ${saved.value}`)
+    const isDeployed = this.deploymentRecord() !== undefined
+    const next = `homelab autopilot ${isDeployed ? 'deploy' : 'validate --online'}${this.fileWords}`
+    const purpose = isDeployed ? 'To apply it in the container' : 'To test it against your servers'
+    return this.present({file, changed: true, next}, {text: `saved ${file}\n${purpose}: ${next}`, nameKey: 'file'})
+  }
+
+  private async editUntilValid(file: string, before: string): Promise<string> {
+    for (;;) {
+      const edited = await editText(this.edited?.text ?? before, path.basename(file), this.runtime)
+      if (edited.isErr()) this.failAndKeepText(edited.error)
+      await this.edited?.discard()
+      this.edited = edited.value
+      const {text} = edited.value
+      if (text === before) return text
+      const settings = await this.load({file, text})
+      if (settings.isOk()) {
+        for (const warning of settings.value.warnings) await this.warning(warning)
+        return text
+      }
+
+      const {hint: _hint, ...invalid} = settings.error
+      if (!this.prompt.possible) this.failAndKeepText(invalid)
+      await reportFailure(invalid, this.runtime, false)
+      const again = await this.prompt.confirm('Edit the file again?', '--no-input', true)
+      if (!again.unwrapOr(false)) this.failAndKeepText({...invalid, message: `${file} was not changed`})
+    }
+  }
+
+  private failAndKeepText(failed: Failure): never {
+    const editedFile = this.edited?.file
+    if (editedFile === undefined || failed.details?.['editedFile'] !== undefined) this.fail(failed)
+    const hint = [failed.hint, `Your text is in ${editedFile}`].filter(Boolean).join('. ')
+    this.fail({...failed, hint, details: {...failed.details, editedFile}})
+  }
+}

@@ -1,0 +1,211 @@
+import {expect} from 'chai'
+import {once} from 'node:events'
+import fs from 'node:fs'
+import http from 'node:http'
+import type {AddressInfo} from 'node:net'
+import path from 'node:path'
+import {text} from 'node:stream/consumers'
+import {parse} from 'yaml'
+import {startCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+
+const FILE = 'homelab-autopilot.yaml'
+
+describe('autopilot add and autopilot edit', () => {
+  let folder: ConfigFolder
+  let original: string
+  let server: http.Server
+  let url: string
+  let onRequest: (body: string) => void
+  const at = (name: string): string => path.join(folder.path, name)
+  const config = () => parse(folder.read(FILE))
+  const autopilot = (line: string, options: RunOptions = {}) =>
+    runCommand(['autopilot', ...line.split(' ')], {configDir: folder.path, ...options})
+
+  async function succeeds(line: string, options?: RunOptions) {
+    const outcome = await autopilot(line, options)
+    expect(outcome.exitCode, outcome.stdout + outcome.stderr).to.equal(0)
+    return outcome
+  }
+
+  async function isRefused(line: string, exitCode: number, message: string, options?: RunOptions) {
+    const before = folder.read(FILE)
+    const outcome = await autopilot(line, options)
+    expect(outcome.stderr).to.contain(message)
+    expect(outcome.exitCode, outcome.stderr).to.equal(exitCode)
+    expect(folder.read(FILE)).to.equal(before)
+    return outcome
+  }
+
+  before(async () => {
+    server = http.createServer(async (request, response) => {
+      onRequest(await text(request))
+      response.writeHead(request.url?.includes('broken') ? 403 : 200).end('{}')
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  })
+  after(() => void server.close().closeAllConnections())
+  beforeEach(() => {
+    folder = new ConfigFolder()
+    onRequest = () => {}
+    original = `# my lab\nbackup:\n  root: ${at('backups')}   # second disk\n`
+    folder.write(FILE, original)
+    folder.write('photos/cat.txt', 'a cat')
+    fs.mkdirSync(at('usb'))
+  })
+  afterEach(() => folder.remove())
+
+  it('adds a folder and a USB disk, after which the suggested command backs up and copies', async () => {
+    await succeeds('add folder photos')
+    expect(folder.read(FILE)).to.contain(original)
+    const added = await succeeds('add copy ./usb --removable --json')
+    expect(added.stderr).to.contain('the same disk as the backups')
+    expect(config().backup.copies).to.deep.equal([{name: 'usb', root: at('usb'), max_age: '10d'}])
+    await succeeds(added.json().next.replace('homelab autopilot ', ''))
+    await succeeds('backup verify --from usb')
+  })
+
+  it('remembers the disk of a new copy destination, so that an empty mount point gets no copies', async () => {
+    await succeeds('add folder photos')
+    await succeeds('add copy ./usb')
+    fs.renameSync(at('usb'), at('unplugged'))
+    fs.mkdirSync(at('usb'))
+    await autopilot('backup run')
+    expect(fs.readdirSync(at('usb'))).to.deep.equal([])
+  })
+
+  it('refuses missing and duplicate folders and destinations, and leaves the config file unchanged', async () => {
+    await succeeds('add folder photos')
+    await isRefused('add folder', 2, 'PATH')
+    await isRefused('add folder missing', 5, 'does not exist')
+    await isRefused('add folder photos --name other', 6, 'already belongs to the service photos')
+    await isRefused('add folder usb --name photos', 6, '--name')
+    await isRefused('add copy ./missing', 5, 'does not exist')
+    await isRefused('add copy ./backups', 6, 'holds the backups themselves')
+    await isRefused('add copy ./photos/cat.txt', 8, 'cat.txt')
+    await isRefused('add copy ./usb --max-age soon', 2, 'max_age')
+    const {stderr} = await isRefused('add copy rest:https://me:hunter22@nas/', 2, '--environment-file')
+    expect(stderr).not.to.contain('hunter22')
+  })
+
+  it('needs --root for the first folder of a config file without a backup folder', async () => {
+    folder.write(FILE, 'backup: {schedule: daily}\n')
+    await isRefused('add folder photos', 2, '--root')
+    await succeeds('add folder photos --root backups')
+    expect(config().backup).to.deep.equal({schedule: 'daily', root: at('backups')})
+  })
+
+  it('writes and sends nothing with --dry-run', async () => {
+    onRequest = () => expect.fail('a dry run has sent an alert')
+    for (const words of ['folder photos', 'copy ./usb', `alert ntfy --server ${url}`])
+      expect((await succeeds(`add ${words} --dry-run --json`)).json()).to.include({dryRun: true, changed: false})
+    expect(folder.read(FILE)).to.equal(original)
+    expect(fs.readdirSync(at('usb'))).to.deep.equal([])
+    expect(fs.existsSync(at('secrets'))).to.equal(false)
+  })
+
+  it('sends a test alert to a new topic on an own ntfy server, and keeps the topic secret', async () => {
+    let topic = ''
+    onRequest = (body) => void ({topic} = JSON.parse(body))
+    const {stderr, stdout} = await succeeds(`add alert ntfy --server ${url}`)
+    const [{url_file: file}] = config().notifications
+    expect(fs.readFileSync(file, 'utf8')).to.equal(`${url}/${topic}\n`)
+    expect(stdout + stderr + folder.read(FILE)).not.to.contain(topic)
+    await succeeds('notify ntfy')
+    await isRefused(`add alert ntfy --server ${url}`, 6, 'already exists')
+  })
+
+  it('saves neither the channel nor its secret if the test alert fails', async () => {
+    const {exitCode, stderr} = await autopilot('add alert slack --url-file -', {stdin: `${url}/broken-secret`})
+    expect(exitCode).not.to.equal(0)
+    expect(stderr).to.contain('403').and.not.to.contain('broken-secret')
+    expect(folder.read(FILE)).to.equal(original)
+    expect(fs.existsSync(at('secrets'))).to.equal(false)
+  })
+
+  it('names the flag that a channel type or check type lacks or does not have', async () => {
+    await isRefused('add alert slack', 2, '--url-file')
+    await isRefused('add alert email --to me@example.org', 2, '--smtp-host')
+    await isRefused('add alert slack --chat-id 1', 2, '--chat-id cannot be used')
+    await isRefused('add check web command --new', 2, '--command')
+    await isRefused('add check web tcp --new --host web --port high', 2, '--port: invalid value "high"')
+  })
+
+  it('adds a passing check to the file in services.d that has the service, but only once', async () => {
+    const service = folder.write('services.d/web.yaml', 'name: web # mine\ntype: generic\nbackup: false\n')
+    await isRefused(`add check web http --url ${url}/broken`, 10, '403')
+    await isRefused(`add check wep http --url ${url}`, 5, 'web')
+    await succeeds(`add check web http --url ${url} --expected-status 200,204`)
+    expect(parse(fs.readFileSync(service, 'utf8')).health_checks).to.deep.equal([
+      {type: 'http', url, expected_status: [200, 204]},
+    ])
+    await isRefused(`add check web http --url ${url} --expected-status 200,204`, 6, 'already has')
+  })
+
+  it('creates the entry of a guest that only guests: all covers when it gets a check', async () => {
+    const cluster = await startCluster()
+    try {
+      folder.write(FILE, 'guests: all\n')
+      await succeeds(`add check db http --url ${url}`, {env: cluster.env})
+      expect(config().services).to.deep.equal([
+        {name: 'db', type: 'vm', vmid: 100, health_checks: [{type: 'http', url}]},
+      ])
+      await isRefused('add folder photos --name dns --root backups', 6, 'already exists', {env: cluster.env})
+    } finally {
+      await cluster.stop()
+    }
+  })
+
+  it('keeps a change that was made to the config file while the new entry was tested', async () => {
+    onRequest = () => fs.appendFileSync(at(FILE), 'timezone: UTC\n')
+    await succeeds(`add check web http --new --url ${url}`)
+    expect(config()).to.have.keys('backup', 'timezone', 'services')
+  })
+
+  it('edits the local config file of a deployed autopilot, and suggests deploying it', async () => {
+    folder.write('state/deployed/autopilots.json', JSON.stringify([{file: at(FILE), name: 'pilot', digest: ''}]))
+    await isRefused('add folder photos', 8, '--host')
+    expect((await succeeds(`add alert ntfy --server ${url} --json`)).json().next).to.equal('homelab autopilot deploy')
+  })
+
+  it('keeps a linked config file linked, and an approved one approved', async () => {
+    const target = folder.write('dotfiles/lab.yaml', original)
+    fs.mkdirSync(at('project'))
+    fs.symlinkSync(target, at(`project/${FILE}`))
+    const cwd = at('project')
+    await runCommand(['config', 'trust', FILE, '--yes'], {configDir: folder.path, cwd})
+    await succeeds('add folder ../photos', {cwd})
+    expect(folder.read('dotfiles/lab.yaml')).to.contain('photos')
+    expect((await succeeds('validate', {cwd})).stdout).to.contain('1 service')
+  })
+
+  const editor = (script: string): RunOptions => ({
+    env: {VISUAL: folder.write('editor', `#!/bin/sh\n${script}\n`, 0o755), TMPDIR: folder.path},
+  })
+  const keptText = (stderr: string): string => fs.readFileSync(/Your text is in (\S+)/.exec(stderr)![1]!, 'utf8')
+
+  it('repairs an invalid config file with autopilot edit', async () => {
+    folder.write(FILE, 'timezone: Mars\n')
+    await succeeds('edit', editor('echo "timezone: UTC" > "$1"'))
+    expect(folder.read(FILE)).to.equal('timezone: UTC\n')
+  })
+
+  it('keeps an invalid edit out of the config file, and says where the text is', async () => {
+    const {stderr} = await isRefused('edit', 78, 'timezone', editor('echo "timezone: Mars" >> "$1"'))
+    expect(keptText(stderr)).to.equal(`${original}timezone: Mars\n`)
+  })
+
+  it('keeps the text that was saved before the editor failed', async () => {
+    const {stderr} = await isRefused('edit', 8, 'exited with code 1', editor('echo "# mine" >> "$1"; exit 1'))
+    expect(keptText(stderr)).to.equal(`${original}# mine\n`)
+  })
+
+  it('does not overwrite a change that was made while the editor was open', async () => {
+    const {exitCode, stderr} = await autopilot('edit', editor(`echo "# mine" >> "$1"; echo "# theirs" >> ${at(FILE)}`))
+    expect(exitCode).to.equal(6)
+    expect(folder.read(FILE)).to.equal(`${original}# theirs\n`)
+    expect(keptText(stderr)).to.equal(`${original}# mine\n`)
+  })
+})

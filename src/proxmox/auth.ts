@@ -11,7 +11,10 @@ export interface Authenticator {
   rejected(headers: Readonly<Record<string, string>>): boolean
   /** Secrets to remove from errors and logs. */
   secrets(): readonly string[]
-  /** The ticket of the current login, if there is one. It is accepted as a password, without a second factor. */
+  /**
+   * The ticket of the current login, if there is one. The server accepts a ticket as a password, without a second
+   * factor.
+   */
   ticket?(): string | undefined
 }
 

@@ -62,7 +62,7 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
   const apiWith = (options: RequestOptions): Proxmox.Api => {
     const doRequest = async (method: string, path: string, _template: string, params?: Params): Promise<unknown> =>
       (await engine.request(method as Method, path.replace(/^\/api2\/json/, ''), params, options)).data
-    // The path builder exposes this object, so it must not contain secrets.
+    // The path builder exposes the object that it is given, so that object must not contain secrets.
     return proxmoxApi({doRequest})
   }
   const join = async (address: TerminalAddress, options: TerminalOptions): Promise<Terminal | undefined> => {

@@ -38,7 +38,7 @@ function remove(file: string): void {
   try {
     fs.rmSync(file, {force: true})
   } catch {
-    // Without the folder, there is no file to delete.
+    // If the folder could not be created, there is no temporary file to delete.
   }
 }
 

@@ -4,7 +4,7 @@ import type {EndpointKnowledge, EndpointMemory, LearnedNode} from './endpoint-me
 import type {ConnectionSettings} from './settings.js'
 import {addressOf, type EndpointTrust} from './tls.js'
 
-/** How long a failed endpoint is tried last, in ms. After that, the order of the configuration applies again. */
+/** How long a failed endpoint stays at the end of the list, in ms. After that, the configured order applies again. */
 const TRY_AGAIN_MS = 5 * 60_000
 
 /** An endpoint of the cluster, for messages. */
@@ -123,13 +123,13 @@ export class EndpointList {
     if (this.#current === url) this.#current = undefined
   }
 
-  /** Learns the addresses from a reply to `GET /cluster/status`. The reply lists all members, so other nodes are forgotten. */
+  /** Learns the addresses from a response to `GET /cluster/status`. The response lists all members, so other nodes are forgotten. */
   harvestStatus(data: unknown, via: string): void {
     const through = addressOf(via)
     this.#keepOnly(rows(data).flatMap(({name, type}) => (type === 'node' && typeof name === 'string' ? [name] : [])))
     for (const row of rows(data)) {
       if (row.type !== 'node' || typeof row.name !== 'string' || typeof row.ip !== 'string') continue
-      // If the connection uses a tunnel, the addresses reported by the cluster cannot be reached.
+      // Behind a tunnel, the node addresses that the cluster reports are unreachable.
       if (isLoopback(through.host) && !isLoopback(row.ip)) continue
       const host = row.ip.includes(':') ? `[${row.ip}]` : row.ip
       const endpoint = normalizeEndpoint(`https://${host}:${isLoopback(through.host) ? through.port : 8006}`)
@@ -139,7 +139,7 @@ export class EndpointList {
     this.#save()
   }
 
-  /** Learns the fingerprints from a reply to `GET /nodes`. The reply lists all members, so other nodes are forgotten. */
+  /** Learns the fingerprints from a response to `GET /nodes`. The response lists all members, so other nodes are forgotten. */
   harvestNodes(data: unknown): void {
     this.#keepOnly(rows(data).flatMap(({node}) => (typeof node === 'string' ? [node] : [])))
     for (const row of rows(data)) {

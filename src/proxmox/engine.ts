@@ -238,7 +238,7 @@ export class Engine {
       try {
         return await this.#send(call, headers)
       } catch (error) {
-        // A 401 means that nothing was done, so writes can be repeated too.
+        // After a 401 the server has done nothing, so even writes can be retried.
         const unauthorized =
           error instanceof RequestError && error.problem.kind === 'status' && error.problem.status === 401
         if (!unauthorized || relogin || !authenticator.rejected(headers)) throw error

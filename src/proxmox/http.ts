@@ -46,7 +46,7 @@ export class ExchangeError extends Error {
 /** How long idle connections are kept. The server closes them after 5 s, and no request must be written to a connection that is being closed. */
 const IDLE_MS = 4000
 
-/** Sends HTTP/1.1 requests to one endpoint. Limits the number of parallel requests, and reuses connections for some seconds. */
+/** Sends HTTP/1.1 requests to one endpoint. Limits the number of parallel requests, and reuses connections for a few seconds. */
 export class HttpEndpoint {
   readonly #agent: https.Agent
   readonly #endpoint: string

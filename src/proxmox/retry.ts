@@ -4,7 +4,10 @@ const ATTEMPTS = 3
 /** Maximum number of attempts if a task's worker process does not start. On a busy node, one in ten starts fails. */
 const START_ATTEMPTS = 6
 const FIRST_PAUSE_MS = 250
-/** Maximum number of attempts while a server restarts. For some seconds it refuses connections, or its reverse proxy answers with 502. */
+/**
+ * Maximum number of attempts while a server restarts. For a few seconds it refuses connections, or its reverse proxy
+ * responds with 502.
+ */
 const RESTART_ATTEMPTS = 6
 /** Longest `Retry-After` delay to honor. A longer delay is reported as a failure. */
 const MAX_RETRY_AFTER_SECONDS = 30

@@ -7,7 +7,7 @@ export interface SecondFactorChallenge {
   readonly kinds: readonly SecondFactorKind[]
   /** Numbers of the unused recovery keys. */
   readonly recoveryKeys?: readonly number[]
-  /** Number of this attempt, from 1; more than 1 means that the last code was wrong. */
+  /** The attempt number, starting at 1. A higher number means that the previous code was wrong. */
   readonly attempt: number
 }
 

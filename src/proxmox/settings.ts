@@ -35,7 +35,7 @@ export interface ConnectionSettings {
   readonly endpoints: readonly (string | EndpointSettings)[]
   /** A single fingerprint applies to the first endpoint, which then reports the fingerprints of the others. */
   readonly trust: Trust
-  /** Absent for the few paths that need no login. */
+  /** Omit the credentials only for API paths that need no login. */
   readonly credentials?: Credentials
   /** Time limit for DNS, TCP and TLS together. Default: 3000 ms. */
   readonly connectTimeoutMs?: number

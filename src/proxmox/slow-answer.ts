@@ -5,7 +5,7 @@ import {RequestError, type Method} from './request-error.js'
 export type OnSlowAnswer = (seconds: number) => (answered: boolean) => void
 
 const SLOW_SECONDS = 10
-/** A write may wait ten seconds for a lock before the server refuses it. */
+/** Writes count as slow later than reads, because a write may wait ten seconds for a lock. */
 const SLOW_WRITE_SECONDS = 15
 
 /** Runs a request, including its retries, and reports it if no response arrives for a long time. */

@@ -14,7 +14,7 @@ export interface TerminalAddress {
 }
 
 export interface TerminalOptions {
-  /** Called with the terminal's output. If it returns a promise, the next output waits until that is settled. */
+  /** Called with the terminal's output. If it returns a promise, further output waits until the promise settles. */
   readonly onOutput: (bytes: Uint8Array) => Promise<void> | void
   readonly signal?: AbortSignal | undefined
   /** Interval of keep-alive messages. */

@@ -55,7 +55,7 @@ export class TicketAuthenticator implements Authenticator {
   }
 
   rejected(headers: Readonly<Record<string, string>>): boolean {
-    // Another request may already have a new ticket.
+    // Discard the ticket only if it is the rejected one. A parallel request may already have renewed it.
     if (this.#ticket && cookieOf(this.#ticket.ticket) === headers.cookie) this.#ticket = undefined
     return true
   }

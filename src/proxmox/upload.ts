@@ -86,7 +86,7 @@ class Upload {
   #over = false
   #answering = false
   #sentBytes = 0
-  /** True after the end of the form was written. From then on, the server may act. */
+  /** True once the end of the form was written. From then on, the server may act on the upload. */
   #whole = false
 
   constructor(request: UploadRequest, socket: TLSSocket) {

@@ -34,7 +34,7 @@ export class ApiRepository {
 
   /**
    * @param path below `/api2/json`, as written in Proxmox VE's API viewer
-   * @returns the reply's `data`
+   * @returns the response's `data`
    */
   send(method: Method, path: string, params: Params): ResultAsync<unknown, Failure> {
     return this.connection
@@ -48,7 +48,7 @@ export class ApiRepository {
       )
   }
 
-  /** Checks the parameters with the API description of the release, without sending a request. */
+  /** Checks the parameters with the API schema of the release, without sending a request. */
   check(
     method: Method,
     path: string,

@@ -81,7 +81,7 @@ export class EntryRepository {
 
   /**
    * Sends a request from `requestFor`.
-   * @returns the `data` of the reply
+   * @returns the `data` of the response
    */
   carryOut(what: string, request: EntryRequest): ResultAsync<unknown, Failure> {
     return this.send(what, request)
@@ -89,14 +89,14 @@ export class EntryRepository {
 
   /**
    * Runs an action of an entry: `POST {path}`.
-   * @returns the `data` of the reply, which is the UPID of a task
+   * @returns the `data` of the response, which is the UPID of a task
    */
   act(what: string, path: string, id: string, parameters: Parameters = {}): ResultAsync<unknown, Failure> {
     return this.send(what, {method: 'post', path: fillPath(path, {id}), parameters})
   }
 
   /**
-   * Checks a request with the API description of the release, without sending it. The `invalid-parameter` failure names the first
+   * Checks a request with the API schema of the release, without sending it. The `invalid-parameter` failure names the first
    * invalid parameter.
    */
   check(
@@ -156,7 +156,7 @@ export class EntryRepository {
       read(0, 1)
         .andThen(({total = limit}) => read(Math.max(0, total - limit), limit))
         .map(({data}) => (Array.isArray(data) ? (data as Values[]) : []).map(({t}) => String(t)))
-        // For an empty log, Proxmox VE returns this line.
+        // Proxmox VE returns the line `no content` for an empty log.
         .map((lines) => (lines.join() === 'no content' ? [] : lines))
     )
   }

@@ -5,7 +5,7 @@ import type {Failure} from '../domain/failure.js'
 import type {Connection} from '../proxmox/connection.js'
 import {asText, requestFailure, type Fields} from './reply.js'
 
-/** Network changes that are saved but not applied yet, of a node or of the SDN. */
+/** Reads, applies and reverts the pending network changes of a node or of the SDN. */
 export class PendingRepository {
   constructor(private readonly connection: Pick<Connection, 'request'>) {}
 

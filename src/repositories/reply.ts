@@ -3,7 +3,10 @@ import * as z from 'zod/mini'
 import {failure, type Failure} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
 
-/** Parses a field of a reply (docs/proxmox/api.md, "Values in answers"). These functions return undefined if the value is missing or invalid. */
+/**
+ * Parses a number in a response (docs/proxmox/api.md, "Values in answers"). Like the other parsers here, returns
+ * undefined if the value is missing or invalid.
+ */
 export function asNumber(value: unknown): number | undefined {
   if (typeof value === 'number') return value
   if (typeof value !== 'string' || value.trim() === '') return undefined
@@ -34,7 +37,7 @@ export const upidText = z.string().check(z.regex(/^UPID:[\w.-]+:[^\s'"`\\$;&|<>]
 export type Fields = z.infer<typeof record>
 
 /**
- * Sends one request and parses its reply.
+ * Sends one request and parses its response.
  * @param what action for the failure's message: `start VM 101`
  */
 export function ask<S extends z.ZodMiniType>(

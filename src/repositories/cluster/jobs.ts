@@ -52,7 +52,7 @@ export class JobRepository {
     return ask('list the backup jobs', () => this.jobs.$get(), records).map((rows) => rows.map((row) => jobFrom(row)))
   }
 
-  /** Creates a job with an id that we choose, because the reply does not contain one. */
+  /** Creates a job with an ID that we choose, because the response does not contain one. */
   create(id: string, parameters: JobParameters): ResultAsync<void, Failure> {
     return ask(`create backup job ${id}`, () => this.jobs.$post({id, ...parameters} as never), nothing).map(
       () => undefined,

@@ -19,7 +19,7 @@ export interface CommandState {
   readonly signal?: number
   readonly stdout: Uint8Array
   readonly stderr: Uint8Array
-  /** The agent keeps the first 16 MiB of the output. */
+  /** True if the output exceeded the agent's limit of 16 MiB. */
   readonly stdoutTruncated: boolean
   readonly stderrTruncated: boolean
 }
@@ -30,7 +30,10 @@ export interface FileContent {
   readonly truncated: boolean
 }
 
-/** Sends a request to an agent. Proxmox VE returns the agent's errors with status 200, so they are converted here. */
+/**
+ * Sends a request to a guest agent. Proxmox VE returns agent errors with status 200, so they are converted to failures
+ * here.
+ */
 function resultOf(what: string, send: () => Promise<unknown>): ResultAsync<unknown, Failure> {
   return ask(what, send, z.nullish(record)).andThen((answer) => {
     const refused = refusal.safeParse(answer?.result)
@@ -72,7 +75,7 @@ export class AgentRepository extends GuestApi {
    * Starts a command; `POST …/exec`.
    * @param command program and arguments; before 8.0 as one text, each ended with NUL
    * @param input data for stdin, with one character per byte
-   * @returns the process id in the guest
+   * @returns the process ID in the guest
    */
   start(vm: GuestRef, command: readonly string[] | string, input?: string): ResultAsync<number, Failure> {
     const body = {command, ...(input !== undefined && {'input-data': input})}

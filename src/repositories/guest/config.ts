@@ -27,7 +27,7 @@ export type SettingValues = Readonly<Record<string, boolean | number | string>>
 
 export interface MoveOptions {
   readonly storage: string
-  /** Delete the old volume; otherwise it stays as `unusedN`. */
+  /** Delete the old volume, instead of keeping it as `unusedN`. */
   readonly deleteSource: boolean
   /** VMs only. */
   readonly format?: string

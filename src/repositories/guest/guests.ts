@@ -20,7 +20,7 @@ export interface ShutdownOptions {
 }
 
 export interface DeleteOptions {
-  /** Also remove it from backup and replication jobs and from HA. */
+  /** Also remove the guest from backup jobs, replication jobs and HA. */
   readonly purge?: boolean
   /** Also remove disks with this VMID that are in no configuration. */
   readonly unreferencedDisks?: boolean
@@ -156,7 +156,10 @@ export class GuestRepository extends GuestApi {
   }
 }
 
-/** Proxmox VE only accepts DNS names in configuration files. It lists guests without a name as `VM 113`. */
+/**
+ * Returns a guest's name if it is a valid DNS name. Proxmox VE lists unnamed guests with a placeholder such as `VM
+ * 113`.
+ */
 function nameFrom(value: unknown): string | undefined {
   const name = asText(value)
   return name !== undefined && /^[A-Za-z0-9][A-Za-z0-9.-]*$/.test(name) ? name : undefined

@@ -16,7 +16,7 @@ export class MigrateRepository extends GuestApi {
   }
 
   /**
-   * `POST …/migrate`. Starts a `qmigrate` or `vzmigrate` task on the guest's present node. With HA it is a `hamigrate` task,
+   * `POST …/migrate`. Starts a `qmigrate` or `vzmigrate` task on the guest's current node. With HA it is a `hamigrate` task,
    * which only queues the migration.
    */
   migrate(guest: GuestRef, request: MoveRequest, running: boolean): ResultAsync<string, Failure> {

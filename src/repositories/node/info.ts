@@ -54,7 +54,7 @@ export class NodeInfoRepository {
     ).map((lines) => lines.map(({t}) => t))
   }
 
-  /** The last lines of the log; `GET /nodes/{node}/journal`. The first and last line of the reply are cursors, not log lines. */
+  /** The last lines of the log; `GET /nodes/{node}/journal`. The first and last line of the response are cursors, not log lines. */
   lastLog(node: string, lines: number): ResultAsync<string[], Failure> {
     return ask(
       `read the system log of node ${node}`,

@@ -157,7 +157,7 @@ export class NodePowerRepository {
   constructor(private readonly connection: Pick<Connection, 'api'>) {}
 
   /**
-   * Shuts a node down, or reboots it. The reply comes at once, two seconds before the node acts. `POST /nodes/{node}/status`
+   * Shuts a node down, or reboots it. The response comes at once, two seconds before the node acts. `POST /nodes/{node}/status`
    * (needs Sys.PowerMgmt)
    */
   command(node: string, command: 'reboot' | 'shutdown'): ResultAsync<void, Failure> {

@@ -8,7 +8,7 @@ import {momentAt, type Moment} from '../../domain/time/moment.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {ask, asNumber, asText, record, records, type Fields} from '../reply.js'
 
-/** The reply to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
+/** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 export interface TaskStatus {
   readonly running: boolean
   readonly exitStatus?: string
@@ -59,7 +59,7 @@ export class TaskRepository {
     ).map((reply) => {
       const rows = Array.isArray(reply) ? reply : [reply]
       const lines = rows.map((row) => asText(row.t) ?? '')
-      // Proxmox VE returns one of these lines for an empty log.
+      // For an empty log, Proxmox VE returns a single placeholder line.
       return lines.length === 1 && /^(?:no content$|unable to open file - )/.test(lines[0] ?? '') ? [] : lines
     })
   }
@@ -108,7 +108,10 @@ function summaries(rows: readonly Fields[]): TaskSummary[] {
   return rows.map((row) => summaryFrom(row))
 }
 
-/** A finished task has its exit status in `status`. For a running one it is missing or `RUNNING`. */
+/**
+ * Parses a row of a task list. `status` holds the exit status of a finished task, and is missing or `RUNNING`
+ * otherwise.
+ */
 function summaryFrom(row: Fields): TaskSummary {
   const started = asNumber(row.starttime) ?? 0
   const ended = asNumber(row.endtime)

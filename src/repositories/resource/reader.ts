@@ -11,7 +11,7 @@ import {describing, reasonOf} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
 import {ask, record, records} from '../reply.js'
 
-/** The API description of the server's release. It is loaded once, and shared by all readers. */
+/** The API schema of the server's release. It is loaded once, and shared by all readers. */
 export class ApiDescription {
   /** False for releases newer than all descriptions, whose unknown parameters may be valid. */
   readonly isExact: boolean
@@ -62,18 +62,18 @@ export class ClusterReader {
     return this.#remember(lookup, () => lookup(this))
   }
 
-  /** A GET request whose answer is a list of objects. */
+  /** A GET request whose response is a list of objects. */
   rows(path: string, parameters: Parameters = {}): ResultAsync<Values[], Failure> {
     return ask(`read ${path}`, () => this.#get(path, parameters), records)
   }
 
-  /** A GET request whose answer is an object. */
+  /** A GET request whose response is an object. */
   object(path: string, parameters: Parameters = {}): ResultAsync<Values, Failure> {
     return ask(`read ${path}`, () => this.#get(path, parameters), record)
   }
 
   /**
-   * Proxmox VE leaves out of its lists what a login may not see, without any error. Call this before you conclude from a list that
+   * Proxmox VE silently omits from its lists anything that a login may not see. Call this before you conclude from a list that
    * something does not exist.
    * @param path in the permission tree, e.g. `/storage/nas`
    * @param privileges one of them is enough

@@ -19,7 +19,7 @@ export interface VzdumpOptions {
   readonly fleecing?: string
   /** KiB/s; needs Sys.Modify on `/`. */
   readonly bwlimit?: number
-  /** False keeps older backups. The request then fails if the storage already has the maximum number. */
+  /** False keeps older backups. The request then fails if the storage already has its maximum number of backups. */
   readonly remove?: boolean
   /**
    * Retention policy. `keep-all=1` lifts the storage's limit on backups, but needs Datastore.Allocate on the storage.
@@ -28,7 +28,7 @@ export interface VzdumpOptions {
 }
 
 export interface BackupVolume extends Omit<Backup, 'guest' | 'node' | 'safetyCopy' | 'shared' | 'storage' | 'time'> {
-  /** Seconds since 1970. */
+  /** Creation time in seconds since 1970. */
   readonly time: number
 }
 
@@ -49,7 +49,7 @@ export interface PruneSelection {
 
 export interface BackupFile {
   readonly name: string
-  /** Base64. */
+  /** The file's path, encoded in base64. */
   readonly filepath: string
   /** `f` file, `d` folder, `v` archive or disk, `l` link, … */
   readonly type: string

@@ -10,7 +10,7 @@ export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabl
   readonly active: boolean
   readonly totalBytes?: number
   readonly usedBytes?: number
-  /** Can be less than total minus used space. */
+  /** Available space, which can be less than the total minus the used space. */
   readonly freeBytes?: number
 }
 
@@ -107,7 +107,7 @@ function volumeFrom(row: Fields): Volume {
   })
 }
 
-/** Seconds since 1970; 0 if the storage does not know it. */
+/** Converts seconds since 1970 to ISO 8601. Storages report 0 if they do not know the time. */
 function timeFrom(value: unknown): string | undefined {
   const seconds = asNumber(value)
   return seconds === undefined || seconds <= 0 ? undefined : new Date(seconds * 1000).toISOString()

@@ -19,7 +19,7 @@ const OWN: ReadonlySet<string> = new Set(['content', 'digest', 'disable', 'nodes
 export class StorageRepository {
   constructor(private readonly connection: Pick<Connection, 'api'>) {}
 
-  /** `GET /storage`. A request for a single one needs Datastore.Allocate. */
+  /** Lists all storages; `GET /storage`. Reading a single storage would need Datastore.Allocate. */
   list(): ResultAsync<StorageDefinition[], Failure> {
     return ask('list the storages', () => this.connection.api.storage.$get(), records).map((rows) =>
       rows.map((row) => definitionFrom(row)),

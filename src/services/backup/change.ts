@@ -158,7 +158,7 @@ export class BackupChangeService extends Service {
   }
 }
 
-/** True for backups that must not be deleted. Safety copies are only protected from pruning. */
+/** True for backups that the user has protected from deletion. A safety copy is only protected from pruning. */
 function isGuarded(backup: Pick<Backup, 'protected' | 'safetyCopy'>): boolean {
   return backup.protected && backup.safetyCopy !== true
 }

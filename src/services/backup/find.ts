@@ -28,7 +28,7 @@ export interface BackupPlaces {
   readonly node?: string
 }
 
-/** The guest that backups belong to. It may already be deleted. */
+/** The guest that a backup belongs to, which may have been deleted. */
 export interface Owner {
   readonly vmid: number
   readonly type?: GuestType
@@ -47,7 +47,7 @@ export interface BackupInventory {
   readonly unseen: readonly UnseenStorage[]
 }
 
-/** A storage and the nodes that can list it; a shared one needs to be listed once. */
+/** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
 export type BackupPlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'>
 
 /** Lists backups on all storages. */
@@ -110,7 +110,7 @@ export class BackupInventoryService extends Service {
   }
 
   private ofGuest(reference: BackupReference, places: BackupPlaces): ResultAsync<Backup, Failure> {
-    // The latest backup may be on a new storage.
+    // The latest backup may be on a newly added storage, so get the current state of the storages.
     return this.cluster.current({names: [reference.guest], storages: places.storages ?? 'all'}).andThen((resources) => {
       const owner = ownerCalled(resources.guests, reference.guest)
       if (owner.isErr()) return errAsync(owner.error)
@@ -167,7 +167,7 @@ export class BackupInventoryService extends Service {
     return ok({backups: desired.sort(newestFirst), unseen: missing})
   }
 
-  /** If a node does not answer, a shared storage is listed on another one. */
+  /** Lists the backups on a storage. For a shared storage, tries another node if one does not respond. */
   private async ask({nodes, shared, storage}: BackupPlace, vmid?: number): Promise<Result<Backup[], Failure>> {
     let last: Failure = failure('unexpected', `storage ${storage} is on no node`)
     for (const node of nodes) {

@@ -132,7 +132,7 @@ export class RestorePreparation extends Service {
   ): Promise<Result<PlacedRestore, Failure>> {
     const {backup, plan, request, resources} = base
     const {node} = target
-    // Another guest may have the name of the backup by now.
+    // Another guest may have taken the name in the backup since it was made.
     const others = plan.name === target.name ? [] : resources.guests.filter(({vmid}) => vmid !== target.vmid)
     const free = request.allowDuplicate === true ? ok(undefined) : checkNewNames([plan.name], others)
     if (free.isErr()) return err(free.error)

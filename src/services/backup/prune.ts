@@ -42,13 +42,13 @@ export interface PruneDecision {
   readonly mark: RetentionMark
 }
 
-/** What happens to the backups of one guest on one storage, as `--dry-run` prints it. */
+/** The pruning of one guest's backups on one storage, as `--dry-run` prints it. */
 export interface PrunePreview {
   readonly storage: string
   readonly node: string
   readonly vmid: number
   readonly type: GuestType
-  /** `keep-last=3` */
+  /** The retention policy, e.g. `keep-last=3`. */
   readonly keep: string
   readonly removed: number
   /** Newest first. */
@@ -193,8 +193,8 @@ export class BackupPruneService extends Service {
   }
 
   /**
-   * Returns the backups of other guests that had the same VMID during the lifetime of this one, as on a NAS that several servers
-   * share. A backup whose configuration cannot be extracted counts as the guest's own.
+   * Returns the backups of guests on other servers that had the same VMID during this guest's lifetime, e.g. on a
+   * shared NAS. A backup whose configuration cannot be extracted counts as this guest's.
    */
   private async ofOtherServers(
     node: string,

@@ -54,7 +54,7 @@ export function startLater(failed: Failure, {type, vmid}: Guest): Failure {
   return {...failed, hint}
 }
 
-/** Adds how to restore the safety copy. */
+/** Adds the command that restores the safety copy to a failure. */
 export function withCopy(failed: Failure, copy: BackupMade | undefined): Failure {
   if (copy === undefined) return failed
   const how = failed.details?.['leftBehind'] === false ? `--vmid ${copy.vmid}` : '--in-place --no-safety-copy'

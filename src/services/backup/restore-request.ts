@@ -48,7 +48,7 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly done?: {readonly task: TaskReport; readonly guest: Guest}
 }
 
-/** A checked restore. */
+/** A validated restore. */
 export interface PreparedRestore {
   readonly request: RestoreRequest
   readonly backup: Backup

@@ -15,7 +15,9 @@ import {isRootLogin, restoreRoute, withoutKeys} from './restore-route.js'
 const GIB = 1024 ** 3
 /** Storage types on which a container volume can be a folder without a size limit. */
 const WITH_SUBVOLUMES = new Set(['btrfs', 'dir', 'nfs', 'zfspool'])
-/** Names such as /dev/sdb may mean another disk after a reboot, or on other hardware. */
+/**
+ * Matches stable device paths. A name such as /dev/sdb can refer to another disk after a reboot, or on other hardware.
+ */
 const STABLE_NAME = /^\/dev\/disk\/by-(?:id|partuuid|uuid)\/[^/]+$/
 
 const RUNS_ON_NODE = /^(?:args|hookscript|lxc\.hook\.[\w-]+|lxc\.include):/

@@ -152,7 +152,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         const options = recipe.options(request, node, config).unwrapOr({})
         const isHere = source.node === node
         const question = {source, config, linked, target: node, ...defined({storage})}
-        // The source's own node has everything that its configuration needs, so only new options are checked.
+        // The source's own node already supports its configuration, so only the new options are checked there.
         const needs = guestNeeds(recipe.type, isHere ? options : {...config, ...options})
         return {
           ...needs,
@@ -187,7 +187,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
     const {linked, recipe, request} = this.order
     const grown = this.growthOf(candidate)
     if (linked && grown === undefined && recipe.storages(request, '').length === 0) return []
-    // Without the configuration, the server decides.
+    // If the configuration cannot be read, leave the space check to the server.
     const config = (await this.config(candidate.source)).unwrapOr<Config>({})
     const key = recipe.disk(config)
     const storage = candidate.storage ?? creationOn(candidate.node, request.layers).storage

@@ -47,7 +47,7 @@ export class ClusterService extends Service {
     )
   }
 
-  /** Members, quorum, and the usage of each node. If a node does not answer, only its usage is missing. */
+  /** Members, quorum, and the usage of each node. If a node does not respond, only its usage is missing. */
   overview(): ResultAsync<ClusterOverview, Failure> {
     return ResultAsync.combine([this.cluster.status(), this.cluster.resources()] as const).andThen(
       ([status, resources]) => {

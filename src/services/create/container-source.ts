@@ -155,7 +155,7 @@ export class ContainerSourceService extends Service {
   ): Promise<Result<FoundSource, Failure>> {
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node
     const catalogue = requested === undefined ? ok([]) : await this.templates.offered(requested)
-    // Without the catalogue, the failure still says that no storage has the template.
+    // If the catalogue cannot be read, still report that no storage has the template.
     const offered = appliancesCalled(catalogue.unwrapOr([]), source.name)
     if (offered.isErr()) return err(offered.error.kind === 'ambiguous-name' ? offered.error : missing)
     const file = offered.value[0]?.file ?? source.name

@@ -31,7 +31,8 @@ export abstract class GuestCreateService<R extends GuestCreateRequest> extends S
   expected(request: R): Expected {
     const {creation} = this.preparation
     const {handover, layers, name, node, start, vmid, waitFor} = request
-    // Defaults are for new guests only. The disk size and storage of a machine class do not apply to every source.
+    // Compare without the defaults, which only apply to new guests. Also skip the disk size and storage of a machine
+    // class, which do not apply to every source.
     const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
     const explicit = {...ofClass, ...layers.requested}
     return {

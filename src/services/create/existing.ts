@@ -31,7 +31,7 @@ type Config = Readonly<Record<string, unknown>>
 export interface Expected extends Pick<GuestCreateRequest, 'handover' | 'name' | 'start' | 'waitFor'> {
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
-  /** Returns the steps that complete an unfinished guest. Absent if the command cannot complete one. */
+  /** Returns the steps that complete an unfinished guest. Absent if the command cannot resume a creation. */
   readonly resume?: (unfinished: UnfinishedGuest) => Result<SetupSteps, Failure>
 }
 
@@ -205,12 +205,12 @@ export class ExistingGuests extends Service {
     return tasks.unwrapOr([]).some(({state, type}) => type === 'qmclone' && state === 'running')
   }
 
-  /** True if the task that creates the guest is still running, which it does even after its command was killed. */
+  /** True if the guest's creation task is still running. The task continues even if its command was killed. */
   private async isCreating(guest: Guest): Promise<boolean> {
     if (guest.lock !== 'clone' && guest.lock !== 'create') return false
     const tasks = await this.taskList.recent()
     const [clone, create] = guest.type === 'qemu' ? ['qmclone', 'qmcreate'] : ['vzclone', 'vzcreate']
-    // A clone task has the VMID of its source.
+    // A clone task is listed under the VMID of its source, not that of the new guest.
     return tasks
       .unwrapOr([])
       .some(
@@ -244,7 +244,7 @@ function compare(
   return {differences, warnings: [`${guestLabel(guest)} differs from the request: ${list}. See: ${show}`]}
 }
 
-/** Leaves out the options that already have their value. A password cannot be compared, so it is always kept. */
+/** Omits the options that already have their value. A password cannot be compared, so it is always kept. */
 function changedOptions({type}: Guest, options: GuestOptions, config: Config): GuestOptions {
   return Object.fromEntries(
     Object.entries(options).filter(([key, value]) => {

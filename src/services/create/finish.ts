@@ -370,7 +370,7 @@ export class GuestFinishService extends Service {
 interface BrokenCreation {
   /** The step that failed. */
   readonly at: FinishStep['step'] | 'clone' | 'create'
-  /** The completed steps. If there are none, the guest itself may not exist. */
+  /** The completed steps. If the list is empty, the guest itself may not exist. */
   readonly done: readonly string[]
   readonly cause: Failure
 }
@@ -379,7 +379,7 @@ function digestOf({digest}: Readonly<Record<string, unknown>>): GuestOptions {
   return typeof digest === 'string' ? {digest} : {}
 }
 
-/** True if the configuration has to be read again to know what is left to do. */
+/** True for failures after which the configuration must be read again to know what is left to do. */
 function mayBeOutdated({kind}: Failure): boolean {
   return kind === 'digest-changed' || kind === 'outcome-unknown'
 }

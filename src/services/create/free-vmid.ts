@@ -13,7 +13,7 @@ export interface VmidRequest {
 
 /** Chooses VMIDs for new guests. They cannot be reserved, so a VMID is only certain when the guest exists. */
 export class VmidPicker extends Service {
-  /** VMIDs that were already chosen in this run, so that guests created at the same time do not get the same one. */
+  /** VMIDs already picked in this run, so that parallel creations never get the same VMID. */
   readonly #given = new Set<number>()
 
   /** Reserves VMIDs for other guests of this run, so that they are not picked. */
@@ -50,9 +50,9 @@ export class VmidPicker extends Service {
   }
 
   /**
-   * Chooses a free VMID in the datacenter's range: first the lowest one, then from more and more free ones.
-   * @param lost VMIDs that other clients have taken first
-   * @param span choose from this range instead; `no-capacity` if it is completely in use
+   * Picks a free VMID in the datacenter's range: the lowest one at first, then from a growing pool after each conflict.
+   * @param lost VMIDs that other clients took first
+   * @param span pick from this range instead; fails with `no-capacity` if it is full
    */
   async pick(lost: ReadonlySet<number>, span?: VmidSpan): Promise<Result<number, Failure>> {
     if (span !== undefined) return this.pickFrom(span, lost)

@@ -29,9 +29,8 @@ export class ImageService extends Service {
   private readonly downloads = this.pve.repository(DownloadRepository)
 
   /**
-   * Checks whether a node already has the file. Without a checksum in the name, the sizes are compared, because it could be
-   * another file.
-   * @returns `already-exists` for another file
+   * Checks whether a node already has the file. If the name contains no checksum, the sizes are compared.
+   * Fails with `already-exists` if a different file has the same name.
    */
   async find(image: ImageUrl, node: string, {shared, storage}: NodeStorage): Promise<Result<ImageFile, Failure>> {
     const volume = `${storage}:import/${image.file}`

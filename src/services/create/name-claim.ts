@@ -23,7 +23,7 @@ export class NameClaim extends Service {
     return other === undefined ? ok(undefined) : err(await this.giveWay(guest, other, keep, waitOptions))
   }
 
-  /** Renames the new guest before removing it, because a removal can take long. */
+  /** Gives up the name: renames the new guest first, because removing it can take a long time. */
   private async giveWay(guest: FreshGuest, other: Guest, keep: boolean, waitOptions: WaitOptions): Promise<Failure> {
     const {name, node, type, vmid} = guest
     const spare = spareName(name, vmid)

@@ -367,7 +367,7 @@ export function namedVolumes({hardware, source}: NewRequest): string[] {
   return [...new Set([...own, ...image, ...disks])].filter((volume) => !volume.startsWith('/'))
 }
 
-/** @param file downloaded image; its storage determines the volume id */
+/** @param file downloaded image; its storage determines the volume ID */
 export function sourceOn(source: NewSource, file: ImageFile | undefined): NewVmSource {
   if (source.kind !== 'image') return source
   const {image} = source
@@ -409,7 +409,7 @@ export function downloadLine({checksum, file, url}: ImageUrl, {node, storage}: I
  * Undefined for volumes without a guest.
  */
 export function ownerNode(volume: string, {guests}: ClusterResources): string | undefined {
-  // The volume id of a linked clone starts with the template's volume.
+  // The volume ID of a linked clone starts with the template's volume.
   const vmid = /^(?:vm|base)-(\d+)-/.exec(volume.split(/[/:]/).at(-1) ?? '')?.[1]
   if (/:(?:iso|import)\//.test(volume)) return undefined
   return guests.find((guest) => guest.vmid === Number(vmid))?.node

@@ -55,7 +55,7 @@ export interface PreparedGuest {
   readonly vmid: number
   /** True if another guest may have the same name. */
   readonly sharesName: boolean
-  /** True if the caller removes the mark of the unfinished guest. */
+  /** True if the caller removes the marker of the unfinished guest. */
   readonly keepsMark: boolean
 }
 

@@ -138,8 +138,8 @@ export class NewGuestService extends Service {
   }
 
   /**
-   * Sends the request. A VMID cannot be reserved: if another client takes it first, which may only be visible in the task,
-   * another one is chosen.
+   * Sends the creation request, and picks another VMID if a different client takes this one first. VMIDs cannot be
+   * reserved, and the conflict may only show in the task.
    */
   async submit(guest: Submission, options: ApplyOptions): Promise<Result<SubmittedGuest, Failure>> {
     const lost = new Set<number>()

@@ -64,7 +64,10 @@ export interface DevicePreview
 
 export type DevicePlan = Plan<DevicePreview, DeviceChange>
 
-/** The details of one kind of change; `DeviceChanges` handles everything else. Without `set` and `send`, there is nothing to do. */
+/**
+ * The details of one type of change; `DeviceChanges` does the rest. If both `set` and `send` are absent, there is
+ * nothing to do.
+ */
 export interface PlannedChange {
   readonly action: DeviceAction
   readonly key: string
@@ -75,7 +78,7 @@ export interface PlannedChange {
   /** Sends another request instead of changing options. */
   readonly send?: () => ResultAsync<string | undefined, Failure>
   readonly commands?: readonly string[]
-  /** Called after the task has ended, and returns the result. Default: the device as it is then. */
+  /** Builds the result after the task has ended. Default: the device's new state. */
   readonly finish?: (now: DeviceTarget) => ResultAsync<DeviceFacts, Failure>
 }
 
@@ -136,7 +139,7 @@ export class DeviceChanges extends Service {
     })
   }
 
-  /** Sends a change. If the reply is lost, the configuration shows whether it was made; the digest prevents a second change. */
+  /** Sends a change. If the response is lost, the configuration shows whether it was made; the digest prevents a second change. */
   private send({guest, settings}: DeviceTarget, send: () => ResultAsync<string | undefined, Failure>, key: string) {
     const valueIn = ({next, now}: GuestSettings) => JSON.stringify([now[key], next[key]])
     const {node, vmid} = guest
@@ -219,7 +222,7 @@ export function checkUnlocked(
     : ok(undefined)
 }
 
-/** `qm set 101 --scsi1 local-lvm:32` */
+/** The equivalent native command, e.g. `qm set 101 --scsi1 local-lvm:32`. */
 export function setCommand({type, vmid}: Guest, values: SettingValues): string {
   return guestCommand(type, 'set', [vmid], values)
 }

@@ -226,7 +226,7 @@ export const CHECKS = {
         const orphaned = orphanedDisks(storages, all)
         const {pve} = facts
         return ResultAsync.combine([
-          // The disks may belong to guests that the login cannot see.
+          // Disks that look orphaned may belong to guests that the login cannot see.
           facts.ofEach([...new Set(orphaned.map(({vmid}) => vmid))], (vmid) =>
             pve
               .repository(Inventory)
@@ -265,7 +265,7 @@ const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'ha', 'jobs
 const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'locks', 'replications', 'snapshots'])
 
 /**
- * Reports what a check has skipped without an error: nodes that do not answer, and guests or storages that the login cannot see.
+ * Reports what a check has skipped without an error: nodes that do not respond, and guests or storages that the login cannot see.
  * @param selected all checks of this run; `connection` and `permissions` report the same causes with a fix
  */
 export async function blindSpots(facts: Facts, check: CheckName, selected: readonly CheckName[]): Promise<Diagnosis[]> {

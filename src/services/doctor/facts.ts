@@ -26,7 +26,7 @@ const MAX_TIMEOUTS = 2 * PARALLEL
 export const SEVERAL_REQUESTS = 4
 
 export interface DoctorSettings {
-  /** How long to wait for an answer. */
+  /** How long to wait for a response. */
   readonly timeoutMs: number
   /** The user or API token: `root@pam`, `automation@pve!homelab`. */
   readonly login: string
@@ -58,7 +58,7 @@ export class Facts {
     )
   }
 
-  /** The nodes that are online, with an error for those that do not answer. */
+  /** The nodes that are online, with an error for those that do not respond. */
   reached(): ResultAsync<readonly TargetResult<unknown>[], Failure> {
     return this.once('reached', () =>
       this.resources().andThen((resources) =>
@@ -82,7 +82,10 @@ export class Facts {
     return this.once('nodes', () => this.ofNodes((node) => this.pve.repository(NodeRepository).details(node)))
   }
 
-  /** Storages with their contents. A shared storage is listed once, and on each node where it seems to be unavailable. */
+  /**
+   * Storages with their contents. A shared storage appears once, plus once for each node that reports it as
+   * unavailable.
+   */
   storages(): ResultAsync<readonly StorageOnNode[], Failure> {
     const storages = this.pve.repository(NodeStorageRepository)
     return this.once('storages', () =>
@@ -111,7 +114,10 @@ export class Facts {
     )
   }
 
-  /** Returns how to run a command on a node with SSH, using the cluster's own addresses. Without a node, it is the server that has answered. */
+  /**
+   * Returns a function that builds an SSH command for a node, using the cluster's own addresses. The default node is
+   * the server that responded.
+   */
   onNode(): ResultAsync<OnNode, never> {
     const {hosts = {}, identityFile, port, user = 'root'} = this.settings.ssh ?? {}
     const {hostname} = new URL(this.pve.connection.endpoints.current?.url ?? 'https://localhost')

@@ -19,7 +19,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
 
 export interface EntryChange extends TaskResult {
-  /** Absent if there is only one entry. */
+  /** Absent for kinds that have only a single entry. */
   readonly id?: string
   readonly changed: boolean
   readonly action: 'change' | 'create' | 'delete'
@@ -69,7 +69,7 @@ export class EntryService extends Service {
     return this.entries.log(place, limit)
   }
 
-  /** @returns `already-exists` if an entry with this id exists */
+  /** @returns `already-exists` if an entry with this ID exists */
   async planCreate(
     kind: EntryKind,
     place: Place,
@@ -167,7 +167,7 @@ export class EntryService extends Service {
     })
   }
 
-  /** An entry with all its fields; `not-found` suggests a similar name. */
+  /** Reads an entry with all its fields. Fails with `not-found`, and suggests a similar name. */
   private find(kind: EntryKind, place: Place, id: string): ResultAsync<FoundEntry, Failure> {
     const {alias} = kind
     if (kind.isSingle === true) return this.entries.read(kind, place, {})

@@ -22,7 +22,7 @@ export interface PendingResult extends PendingPreview, TaskResult {
   readonly task?: TaskReport
 }
 
-/** If a node has not answered for this long after its network was changed, it is considered lost. */
+/** A node counts as unreachable if it does not respond for this long after a network change. */
 const SILENCE_MS = 60_000
 
 /** Applies and reverts pending network changes. */

@@ -29,7 +29,7 @@ export interface Arrival {
 /** A file that a node downloads itself. */
 export interface Download extends Arrival {
   readonly task: {
-    /** The task; its id is the name of the file. */
+    /** The task; its ID is the name of the file. */
     readonly type: 'download' | 'ociregistrypull'
     readonly start: () => ResultAsync<string, Failure>
   }

@@ -89,7 +89,7 @@ export class VolumeFileService extends Service {
       .map(({files, ...rest}) => ({files: [...files].sort(byName), ...rest}))
   }
 
-  /** The file with that name or volume id. */
+  /** The file with that name or volume ID. */
   async find(content: FileContent, desired: string, request: PlacementRequest): Promise<Result<VolumeFile, Failure>> {
     const kind = FILE_KINDS[content]
     const named = readFileVolume(desired)
@@ -126,7 +126,7 @@ export class VolumeFileService extends Service {
     const shown = {
       ...file,
       ...(path !== undefined && {path}),
-      // For images to import the server returns the size of the disk inside.
+      // For an import image, the server returns the virtual size of the disk, not the file size.
       ...(content === 'import' && sizeBytes !== undefined && {virtualSizeBytes: sizeBytes}),
     }
     return (await this.use(content, file)).map(({users}) => ({...shown, usedBy: users}))

@@ -193,8 +193,8 @@ function onlineNodes({nodes}: ClusterResources): ReadonlySet<string> {
 }
 
 /**
- * Fails with `not-supported` if the content type is `import` and the server is older than 8.4, or if reading the
- * version fails.
+ * Fails with `not-supported` if the content type is `import` and the server is older than 8.4. Passes on the failures
+ * of API requests.
  */
 export function requireContent(releases: ReleaseGate, content: FileContent): ResultAsync<void, Failure> {
   return content === 'import'
@@ -207,8 +207,8 @@ export function requireContent(releases: ReleaseGate, content: FileContent): Res
 }
 
 /**
- * Fails with `not-supported` if the server is older than 9.1 and cannot pull OCI images, or if reading the version
- * fails.
+ * Fails with `not-supported` if the server is older than 9.1 and cannot pull OCI images. Passes on the failures of API
+ * requests.
  */
 export function requireOci(releases: ReleaseGate): ResultAsync<void, Failure> {
   const instead = 'Use a template from the catalogue: homelab proxmox template available'

@@ -70,7 +70,7 @@ export interface ConfigRequest {
 }
 
 export interface ConfigPreview {
-  /** Differences to the present configuration; empty if there is nothing to change. */
+  /** Differences to the current configuration; empty if there is nothing to change. */
   readonly changes: readonly ConfigDifference[]
 }
 

@@ -93,7 +93,10 @@ export class AddressService extends Service {
   }
 }
 
-/** Reasons why a guest cannot report its addresses. All other failures are about the server or the login, and are passed on. */
+/**
+ * Reasons why a guest cannot report its addresses. Any other failure concerns the server or the login, and is passed
+ * on.
+ */
 const NOT_TOLD: ReadonlySet<unknown> = new Set([
   'agent-command-disabled',
   'agent-fell-silent',

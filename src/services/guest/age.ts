@@ -15,7 +15,10 @@ export interface GuestsByAge {
   readonly unknown: readonly Guest[]
 }
 
-/** Determines the age of guests. Proxmox VE itself does not store it for containers, and for a clone it is that of the template. */
+/**
+ * Determines the age of guests. Proxmox VE stores no creation time for containers, and a cloned VM inherits that of its
+ * template.
+ */
 export class AgeService extends Service {
   /**
    * Finds guests that are older than the given age. Reads their configurations, because lists may still describe a deleted guest

@@ -36,7 +36,10 @@ export interface DeletionPreview {
   readonly haState?: string
 }
 
-/** Backup and replication jobs with their guests; undefined if the login may not see them. The server checks them as well. */
+/**
+ * Backup and replication jobs with their guests; undefined if the login may not see them, in which case only the server
+ * checks them.
+ */
 export interface GuestJobs {
   readonly backups: readonly GuestJob[] | undefined
   readonly replications: readonly GuestJob[] | undefined
@@ -177,7 +180,7 @@ export class DeleteService extends Service {
     const send = () => following(cluster, guest, (there) => guests.delete(there, {purge, unreferencedDisks}))
     return startTask(pve, task, send, {
       signal,
-      // The VMID may belong to another guest in the meantime.
+      // Check before a retry, because the VMID may belong to another guest by then.
       mayRepeat: () =>
         guests.config(guest).match(
           ({hostname, name}) => (name ?? hostname) === guest.name,

@@ -49,7 +49,7 @@ export interface HostList {
 interface Lookup {
   /** Absent if the guest has no usable address. */
   readonly host?: Host
-  /** Why there is no host, or what the host lacks. */
+  /** Why the guest has no host entry, or what its entry lacks. */
   readonly remark?: string
 }
 
@@ -123,7 +123,7 @@ export class HostService extends Service {
     )
   }
 
-  /** The address that the guest reports. If it reports nothing, its static address. Otherwise the reason why it has none. */
+  /** Returns the address that the guest reports, or else its static address, or else the reason why it has none. */
   private addressOf(
     guest: Guest,
     cards: readonly ConfiguredCard[],
@@ -141,7 +141,7 @@ export class HostService extends Service {
       })
   }
 
-  /** Aborts a late request, which would otherwise occupy a connection that the other guests need. */
+  /** Runs a request with a timeout and aborts it when that expires, to free the connection for other guests. */
   private limited<R, T>(
     Repository: new (connection: Pick<Pve['connection'], 'api'>) => R,
     timeoutMs: number,

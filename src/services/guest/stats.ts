@@ -57,7 +57,10 @@ export class StatsService extends Service {
   }
 }
 
-/** The last measured data rates. Their age is calculated from the last point, so our own clock does not matter. */
+/**
+ * The last measured data rates. Their age is relative to the last point of the history, so the local clock does not
+ * matter.
+ */
 function ratesIn(points: readonly UsagePoint[]): (Rates & {readonly ratesAt: string}) | undefined {
   const measured = points.findLast(({netInBytesPerSecond}) => netInBytesPerSecond !== undefined)
   const end = points.at(-1)

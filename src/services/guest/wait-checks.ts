@@ -38,7 +38,7 @@ const MAX_MS = 15_000
 export class GuestProbe extends Service {
   private readonly agent = this.pve.service(AgentService)
 
-  /** Checks that the agent responds by reading its version. Unlike a ping this is a GET request, which can be repeated if the reply is lost. */
+  /** Checks that the agent responds by reading its version. Unlike a ping this is a GET request, which can be repeated if the response is lost. */
   ping(guest: GuestRef): ResultAsync<unknown, Failure> {
     return this.agent.ask(running(guest), 'info')
   }

@@ -57,7 +57,7 @@ interface Wait {
   readonly request: WaitRequest
   readonly waitOptions: WaitOptions
   readonly begun: number
-  /** The guest on its present node, which can change. */
+  /** The guest on its current node, which can change. */
   guest: GuestRef
   status: string
   /** When the guest was started, if it was running at the last check. Conditions that it has met since then are not checked again. */
@@ -249,7 +249,10 @@ function judgeState(condition: WaitCondition, now: GuestNow, {startedByUs}: Wait
     : judgeByStatus(condition, now)
 }
 
-/** Uptimes are in whole seconds, and replies take time, so smaller differences are not a restart. */
+/**
+ * Start times that differ by less than this do not indicate a restart, because uptimes are whole seconds and responses
+ * take time.
+ */
 const RESTART_MARGIN_MS = 5000
 
 function isStopped({waitOptions}: Wait): boolean {

@@ -21,7 +21,7 @@ interface Scope {
 /** The resources of a scope at one moment. */
 interface Snapshot {
   readonly resources: readonly Resource[]
-  /** False if the resource may exist although it is not listed. */
+  /** False if the snapshot cannot tell whether this resource exists. */
   covers(id: string): boolean
 }
 
@@ -119,7 +119,10 @@ export class Recorder {
     return watch
   }
 
-  /** Also waits for the reads that parallel requests have started, which must not see the write that follows. */
+  /**
+   * Reads the results of finished writes. Also waits for reads that parallel requests started, so that they do not see
+   * the next write.
+   */
   private async settle(watches: readonly Watch[], pve: Pve): Promise<void> {
     for (const watch of watches) {
       this.#watches.delete(scopeKey(watch))
@@ -153,7 +156,9 @@ export class Recorder {
 
 const scopeKey = ({id = '', kind}: Scope): string => keyOf({kind: kind.kind, id})
 
-/** If the tasks cannot be listed, their results are read when the command ends. */
+/**
+ * Stops tracking tasks that have ended. If the tasks cannot be listed, their results are read when the command ends.
+ */
 async function forgetEndedTasks(watches: readonly Watch[], pve: Pve): Promise<void> {
   if (watches.every(({tasks}) => tasks.size === 0)) return
   const ended = (await pve.repository(TaskRepository).recent()).unwrapOr([]).filter(({state}) => state !== 'running')
@@ -210,7 +215,7 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
   })
 }
 
-/** Two changes of the same resource count as one, from the first state to the last. */
+/** Merges two changes of the same resource into one, from the first state to the last. */
 function combined(first: RecordedChange, second: RecordedChange): RecordedChange {
   if (!isChange(first)) return second
   const {before: _, ...last} = second

@@ -18,7 +18,7 @@ import {titleOf, type ResourceReport} from '../resource/report.js'
 import {kindNamed, kindOf} from '../resource/stages.js'
 import {Service} from '../service.js'
 
-/** What to do about settings that were changed again after the recorded command. */
+/** How to handle settings that were changed again after the recorded command. */
 export type OnConflict = 'fail' | 'overwrite' | 'skip'
 
 /** A setting, or a whole resource, that is no longer as the recorded command left it. */
@@ -143,7 +143,7 @@ function conflictIn(
     (key) => changedSince.includes(key) && differingFrom(before).includes(key),
   )
   if (contested.length > 0) return {message: 'was changed since', keys: contested}
-  // Not every guest has an identity that `isReplaced` can check.
+  // Compare the titles too, because `isReplaced` cannot identify every guest.
   return titleOf(present) === title ? undefined : {message: `is now ${titleOf(present)}`, keys: []}
 }
 

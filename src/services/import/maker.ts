@@ -106,7 +106,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       ],
       removeOnFailure: false,
       make: async (options, firstVmid) => {
-        // The confirmation prompt may have been open for a long time.
+        // Check the source again, because the confirmation prompt may have been open for a long time.
         const unchanged = await this.checkSource(request, node)
         if (unchanged.isErr()) return err(unchanged.error)
         const creation = {type: 'qemu' as const, name, firstVmid, parameters, ...defined({vmid: guest.vmid})}

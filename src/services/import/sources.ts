@@ -39,7 +39,7 @@ export class ImportSourceService extends Service {
       .andThen((resources) => new ResultAsync(this.listIn(resources, node)))
   }
 
-  /** The source with this name or volume id; see `chooseSource`. A storage that could not be read may hide it. */
+  /** Finds a source by name or volume ID; see `chooseSource`. A source on an unreadable storage cannot be found. */
   find(wanted: string | undefined, node: string | undefined): ResultAsync<ImportSource, Failure> {
     return this.list(node).andThen(({sources, unread: [unread]}) =>
       chooseSource(sources, wanted).mapErr((failed) =>
@@ -61,7 +61,7 @@ export class ImportSourceService extends Service {
       .andThen((metadata) => checkStopped(source, metadata).andThen(() => readSourceVm(source, metadata)))
   }
 
-  /** The bridges and virtual networks of the nodes that can read a source. Nodes that do not answer are skipped. */
+  /** The bridges and virtual networks of the nodes that can read a source. Nodes that do not respond are skipped. */
   async bridges({nodes}: ImportSource): Promise<string[]> {
     const lists = await Promise.all(nodes.map((node) => this.pve.repository(NodeRepository).bridges(node).unwrapOr([])))
     return [...new Set(lists.flat())].sort(naturalOrder)

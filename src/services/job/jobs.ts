@@ -166,7 +166,7 @@ export class BackupJobService extends Service {
       .andThen(() => optionsFrom(request, before, resources))
       .andThen((settings) => this.runsOf(settings.schedule).map((nextRuns) => ({settings, nextRuns})))
       .andThen(({settings, nextRuns}): Result<JobPlan, Failure> => {
-        // The server only accepts these two options together with a storage.
+        // The server only accepts a notes template and protection together with a storage.
         const {notesTemplate, protected: isProtected} = settings
         const storage = notesTemplate === undefined && isProtected === undefined ? undefined : before?.storage
         const parameters = jobParameters({...(storage !== undefined && {storage}), ...settings})

@@ -32,7 +32,7 @@ export class JobLastRunService extends Service {
     return this.report().map(({jobs}) => jobs)
   }
 
-  /** Like `list`, and says why last runs may be missing. */
+  /** Like `list`, but also reports why last runs may be missing. */
   report(): ResultAsync<JobReport, Failure> {
     return this.jobs.list().andThen((jobs) => {
       if (jobs.length === 0) return okAsync<JobReport, Failure>({jobs: []})

@@ -30,7 +30,7 @@ export interface PlannedRun {
 }
 
 export interface NextQuery {
-  /** Ids of jobs; if empty, all enabled jobs. */
+  /** IDs of jobs; if empty, all enabled jobs. */
   readonly ids: readonly string[]
   /** Ignore the jobs, and test this schedule. */
   readonly schedule?: string

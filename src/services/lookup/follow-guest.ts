@@ -9,7 +9,7 @@ import type {Inventory} from './inventory.js'
 
 /**
  * Looks up a guest's current node. Fails with `not-found` if the guest was deleted, even if a new guest on another node
- * has its VMID, or if an API request fails.
+ * has its VMID. Passes on the failures of API requests.
  */
 export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, Failure> {
   const {name, type, vmid} = guest

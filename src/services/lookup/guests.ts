@@ -49,7 +49,7 @@ export class GuestService extends Service {
     return this.listAmong(type, selectors).map(({guests}) => guests)
   }
 
-  /** Like `list`, together with all other guests, because these decide whether a name is unique. */
+  /** Like `list`, but also returns all other guests, which are needed to tell whether a name is unique. */
   listAmong(
     type: GuestType | undefined,
     selectors: readonly string[] = [],
@@ -87,7 +87,7 @@ export class GuestService extends Service {
   }
 }
 
-/** After a successful change, a missing status is reported as `unknown` instead of a failure. */
+/** Reports the status as `unknown` if it cannot be read after a successful change, instead of failing. */
 export function orUnknown(failed: Failure): Result<string, Failure> {
   return leavesOpen(failed) ? ok('unknown') : err(failed)
 }

@@ -38,7 +38,7 @@ interface Reported {
   readonly read: readonly GuestList[]
 }
 
-/** Statuses that only `/cluster/resources` reports; the node lists show `running`. */
+/** Statuses that only `/cluster/resources` reports. A node's own list shows these guests as `running`. */
 const RUNNING: ReadonlySet<string> = new Set(['paused', 'prelaunch', 'suspended'])
 
 /**
@@ -119,7 +119,7 @@ export class Inventory extends ClusterRepository {
       resources,
       left.filter((list) => has(meant, list)),
     )
-    // VMIDs in the list are always up to date, so only names need a further search.
+    // The cluster's list always has current VMIDs, but its names can be stale. Search the nodes only for missing names.
     const missing = names.some((name) => vmidIn(name) === undefined && called(name, confirmed).length === 0)
     return missing
       ? this.withCurrent(

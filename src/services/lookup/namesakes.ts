@@ -31,7 +31,7 @@ export class Namesakes extends Service {
     const guests = current.map((resources) => resources.guests).unwrapOr([])
     const [other] = guests.filter((candidate) => candidate.name === name && candidate.vmid !== vmid).sort(byVmid)
     if (other === undefined) return undefined
-    // If a node did not answer, the list may contain old names of its guests.
+    // If a node did not respond, the list may contain old names of its guests.
     const config = (await this.guests.config(other)).unwrapOr<Record<string, unknown>>({})
     return (config['name'] ?? config['hostname']) === name ? other : undefined
   }

@@ -67,7 +67,7 @@ export interface DrainSettings {
   readonly journals: (node: string) => JournalStore
   /** True if the user has set the memory ceiling. */
   readonly ceilingGiven?: boolean
-  /** Identifies this process. */
+  /** Identifies this process in the journal. */
   readonly run: string
   /** Runs the command for the maintenance mode on nodes. Without it, guests managed by HA are migrated like the others. */
   readonly rootShell?: RootShell
@@ -212,7 +212,7 @@ export class DrainService extends Service {
       await shutDown()
       if (mayStart()) await act(this.letHaMove(byHa, keeper, waitOptions))
       if (stopped !== undefined) return err(halted(stopped, keeper.journal))
-      // The other guests are planned again, because HA may have used the memory of their planned nodes.
+      // Plan the remaining guests again, because HA may have used up the memory on their target nodes.
       const {whenBlocked, withStopped} = plan
       const rest = await this.plan(node, {parallel, blocked: whenBlocked, withStopped}, waitOptions)
       if (rest.isErr()) return err(halted(rest.error, keeper.journal))

@@ -10,7 +10,7 @@ export interface JournalStore {
   remove(): Result<void, Failure>
 }
 
-/** The journal of a running drain. Only the process that took it over last may change it. */
+/** Writes the journal of a running drain. Only the last process to take over the journal may change it. */
 export class JournalKeeper {
   private constructor(
     private readonly store: JournalStore,

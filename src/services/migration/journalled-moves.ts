@@ -22,7 +22,7 @@ export interface JournalledMove extends GuestRef {
   readonly manner: MoveMode
   readonly memoryBytes: number
   readonly copies: boolean
-  /** True if an earlier run may have started the move, so that the guest's present node can be the result of that. */
+  /** True if an earlier run may have started the move, so that the guest's current node can be the result of that. */
   readonly begun: boolean
   /** The step's state in the journal during the move. `undone` is its state after a failure that changed nothing. */
   readonly before: DrainStepState
@@ -54,7 +54,7 @@ export class JournalledMoves extends Service {
 
   /**
    * Moves a guest.
-   * @returns its present node; undefined if it was deleted
+   * @returns its current node; undefined if it was deleted
    */
   async move(request: JournalledMove): Promise<Result<string | undefined, Failure>> {
     const now = await this.find(request.vmid)

@@ -15,7 +15,7 @@ export type RootShell = (node: string, words: readonly string[]) => Promise<Resu
 /** How long to wait for HA to act. It needs up to 30 seconds to begin (docs/proxmox/cluster.md, "Maintenance mode"). */
 const GRACE_MS = 90_000
 const POLL_MS = 2000
-/** Number of failed migrations after which waiting ends, because HA repeats them forever. */
+/** Stop waiting after this many failed migrations, because HA retries them forever. */
 const MAX_TRIES = 3
 
 /** Changes the maintenance mode of a node, and waits until HA has moved its guests away or back. */

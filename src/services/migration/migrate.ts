@@ -30,12 +30,12 @@ import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {until} from '../../domain/time/until.js'
 
-/** Time for HA to start a request (docs/proxmox/cluster.md, "High availability"). */
+/** How long HA may take to start a requested migration (docs/proxmox/cluster.md, "High availability"). */
 const HA_GRACE_MS = 90_000
 const POLL_MS = 2000
 const HA_MOVING: ReadonlySet<string> = new Set(['migrate', 'relocate', 'request_stop'])
 
-/** Result for one guest; `node` is its present node. */
+/** Result for one guest; `node` is its current node. */
 export interface MovedGuest extends GuestChange {
   readonly from: string
   /** Absent if the guest was already on the target. */
@@ -44,7 +44,7 @@ export interface MovedGuest extends GuestChange {
 
 export interface MovePreview {
   readonly to: string
-  /** Absent if the guest is already there. */
+  /** Whether the guest is running; absent if it is already on the target. */
   readonly running?: boolean
   /** Local disks that are copied. */
   readonly copies?: readonly {readonly key?: string; readonly volume: string; readonly sizeBytes?: number}[]
@@ -218,7 +218,7 @@ export class MigrateService extends Service {
     )
   }
 
-  /** The guest on its present node, after its task has succeeded. */
+  /** The guest on its current node, after its task has succeeded. */
   private async lookFor(guest: Guest, target: string, what: string): Promise<Result<Guest, Failure>> {
     const found = await whereNow(this.cluster, guest)
     return found.andThen((now) =>

@@ -30,10 +30,10 @@ const OWN: ReadonlySet<Failure['kind']> = new Set([
   'timeout',
 ])
 
-/** What a failure means for the guest. */
+/** The outcome of a failed step, after checking the state of the guest. */
 export interface Judgement {
   readonly failure: Failure
-  /** The guest's present node, if the guest is known to be fine. */
+  /** The guest's current node, if the guest is known to be fine. */
   readonly node?: string
 }
 

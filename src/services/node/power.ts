@@ -46,7 +46,7 @@ interface NodeState {
   readonly uptimeSeconds?: number
 }
 
-/** Reboots nodes, and switches them off and on, if no guest runs there and the cluster keeps its quorum. */
+/** Reboots, shuts down and wakes nodes. Refuses to stop a node that runs guests or that the quorum needs. */
 export class NodePowerService extends Service {
   private readonly nodes = this.pve.repository(NodeRepository)
   private readonly machines = this.pve.repository(NodePowerRepository)
@@ -127,8 +127,8 @@ export class NodePowerService extends Service {
   }
 
   /**
-   * Running guests of the node, without those that a drain has left there or shut down. The list is some seconds old, and may
-   * still show these as running.
+   * The running guests of a node, except those that a drain left there or shut down. The guest list is a few seconds
+   * old, and may still show the latter as running.
    */
   private async running(guests: readonly Guest[], journal: DrainJournal | undefined): Promise<Guest[]> {
     if (journal?.phase !== 'drained') return [...guests]
@@ -163,7 +163,7 @@ export class NodePowerService extends Service {
     const sent: Result<unknown, Failure> = await (verb === 'wake'
       ? this.machines.wake(node)
       : this.machines.command(node, verb))
-    // A node that shuts down may be off before its reply arrives.
+    // A node that shuts down may be off before its response arrives.
     if (sent.isErr() && (verb === 'wake' || sent.error.kind !== 'outcome-unknown')) return err(sent.error)
     if (detach) return ok({node, verb, state: 'asked', changed: true, seconds: 0})
     const goal = verb === 'shutdown' ? 'off' : 'back'
@@ -180,7 +180,7 @@ export class NodePowerService extends Service {
       if (seen.isErr() && waitOptions.signal?.aborted === true) return err(stopped() ?? seen.error)
       const elapsed = this.clock.now() - sentAt
       if (seen.isErr() && !PASSING.has(seen.error.kind)) return err(seen.error)
-      // A single server does not answer at all while it is off.
+      // A single server does not respond at all while it is off.
       const online = seen.isOk() && seen.value.online
       const uptime = seen.isOk() ? seen.value.uptimeSeconds : undefined
       const done =

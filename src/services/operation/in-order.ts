@@ -1,4 +1,4 @@
-/** Work that may depend on other work. */
+/** A unit of work that may depend on other units. */
 export interface Unit {
   readonly vmids: readonly number[]
   /** VMIDs of units that must be finished first. */

@@ -26,7 +26,7 @@ export interface ExpectedTask {
 
 export interface StartOptions {
   readonly signal?: AbortSignal | undefined
-  /** Returns whether the request may be sent again; if absent, always. */
+  /** Returns whether the request may be retried. Default: always. */
   readonly mayRepeat?: () => PromiseLike<boolean>
 }
 
@@ -49,7 +49,7 @@ export async function startTask<T = string>(
   if (mayRepeat !== undefined && !(await mayRepeat())) return first
   const second = await send()
   if (second.isOk()) return second
-  // The first request may have arrived late, so that the second was refused.
+  // The first request may have arrived late and caused the retry to be refused.
   const late = await findLostTask(pve, task, sinceMs, signal)
   if (late !== undefined) return ok(late)
   if (isVmidTaken(second.error)) return second
@@ -97,7 +97,7 @@ export async function knownTasks(
 }
 
 /**
- * Sends a request again if the reply is lost; only for requests that can safely be repeated. If the second one is refused, the
+ * Sends a request again if the response is lost; only for requests that can safely be repeated. If the second one is refused, the
  * first failure is returned, because the first request may have been carried out.
  */
 export function repeatedIfLost<T>(send: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {

@@ -14,7 +14,7 @@ import {Service} from '../service.js'
 /** Where a guest could run, with the reasons. */
 export interface GuestPlacement {
   readonly guest: Pick<Guest, 'name' | 'node' | 'status' | 'type' | 'vmid'>
-  /** The best node, which can be the present one, or the node that the user has named. */
+  /** The best node, which can be the current one, or the node that the user has named. */
   readonly node: string
   readonly reason: string
   /** Eligible nodes, the best first. */

@@ -69,7 +69,7 @@ export class PlacementFactsService extends Service {
   private haFacts({guests}: ClusterResources): ResultAsync<HaFacts, Failure> {
     const members = this.ha
       .members()
-      // If the login may not see HA, this does not matter as long as no guest is managed by HA.
+      // Missing permissions for HA only matter if HA manages a guest.
       .orElse((failed) =>
         failed.kind === 'permission' && guests.every(({haState}) => haState === undefined)
           ? okAsync<HaMember[], Failure>([])

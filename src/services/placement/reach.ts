@@ -58,7 +58,7 @@ export class ReachCheck extends Service {
 
   /**
    * The failure if a storage of the node has not enough space for the new volumes. Reads the current values from the node,
-   * because the cluster's lists are some seconds old.
+   * because the cluster's lists are a few seconds old.
    */
   async shortage(
     node: string,

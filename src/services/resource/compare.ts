@@ -14,7 +14,7 @@ export interface Comparison {
   readonly present: Resource | undefined
   /** Absent if there is nothing to do. */
   readonly change?: Change
-  /** What an interrupted run has left undone. */
+  /** Describes the work that an interrupted run left undone. */
   readonly unfinished?: string
 }
 
@@ -25,7 +25,7 @@ export interface Comparison {
 export function compare(desired: Desired, context: PlanContext): ResultAsync<Comparison, Failure> {
   const kind = kindOf(desired)
   return safeTry(async function* () {
-    // A deletion is assessed and recorded with all settings.
+    // Read all settings for a deletion, so that it can be assessed and recorded.
     const present = yield* kind.read(context.reader, desired.id, desired.isAbsent ? undefined : desired)
     const unfinished = yield* await (kind.unfinished?.(desired, present, context) ?? ok(undefined))
     const before = stateOf(present)

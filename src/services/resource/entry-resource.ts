@@ -12,12 +12,15 @@ import type {ClusterReader} from '../../repositories/resource/reader.js'
 import {compareReleases} from '../access/release.js'
 import type {Assessment, Comparer, Gap, Listing, PlanContext, Refusal, ResourceKind, WriteContext} from './kind.js'
 
-/** What a resource needs to know in addition to the description of its entry. */
+/** The options that turn an `EntryKind` into a resource kind. */
 export interface EntryResourceOptions {
   readonly kind: string
   /** Folder for exported files. Default: the name of the kind plus `s`. */
   readonly folder?: string
-  /** The privileges without which the list silently omits entries. Absent if the server refuses the request instead. */
+  /**
+   * The privileges needed for a complete list; without them the server silently omits entries. Absent if the server
+   * refuses the request instead.
+   */
   readonly audit?: {readonly path: string; readonly privileges: readonly string[]; pathOf?(name: string): string}
   /** Response keys that are not settings, in addition to `digest` and the fields without a flag. */
   readonly readOnly?: readonly string[]
@@ -39,7 +42,7 @@ export interface EntryResourceOptions {
   }
 }
 
-/** Stands in for secrets while a request is checked. */
+/** A dummy secret, used when a request is only validated. */
 const PLACEHOLDER = 'placeholder'
 
 /** Makes an entry of the configuration available as a resource. Kinds with quirks override single methods. */
@@ -56,7 +59,7 @@ export class EntryResource implements ResourceKind {
     protected readonly options: EntryResourceOptions,
   ) {
     const {folder, kind, owner} = options
-    // The name becomes part of a path.
+    // Validate the name, because it becomes part of an API path.
     const schema = textWhere(
       (text) => /^[^\s?#%\\]+$/.test(text) && !/^\.+$/.test(text),
       `write a name like ${entry.example}`,

@@ -130,7 +130,7 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
   })
 }
 
-/** Reads a resource again, and returns what is left of its change. */
+/** Reads a resource again, and returns the part of its change that is still needed. */
 function recheck(planned: Change, context: PlanContext): ResultAsync<Change | undefined, Failure> {
   // A guest that was found by its name keeps its VMID for the rest of the run.
   return compare({...planned.desired, id: planned.id}, context).andThen(({change}) =>

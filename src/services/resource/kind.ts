@@ -80,7 +80,7 @@ export interface Gap extends Failure {
   readonly idPrefix?: string
 }
 
-/** A reason not to make a change. `apply` then changes nothing at all, whereas `undo` skips only the refused part. */
+/** A reason not to make a change. `apply` then changes nothing at all, whereas `undo` skips only the refused change. */
 export interface Refusal {
   /** Use `invalid-parameter` for a mistake in the file. The message need not name the resource. */
   readonly failure: Failure
@@ -136,7 +136,10 @@ export interface ApplySettings {
 
 export interface PlanContext extends ApplySettings {
   readonly reader: ClusterReader
-  /** All changes of the plan, because one can create what another refers to. Empty while they are being computed. */
+  /**
+   * All changes of the plan, because one change can create a resource that another refers to. Empty while they are
+   * being computed.
+   */
   readonly changes: readonly Change[]
   /** The desired state of the whole run, including the resources that do not change. */
   readonly described?: readonly Desired[]

@@ -63,7 +63,7 @@ export class RevertService extends Service {
   }
 
   /**
-   * Restores the recorded settings. It waits up to 30 seconds for a server that does not answer, and for requests in flight.
+   * Restores the recorded settings. It waits up to 30 seconds for a server that does not respond, and for requests in flight.
    * @returns `unchanged` if nothing differed; otherwise the failure of the last attempt
    */
   async revert(recorded: readonly Recorded[], inFlight: InFlight): Promise<Result<'unchanged' | 'undone', Failure>> {

@@ -61,7 +61,7 @@ export function parseExport(files: ReadonlyMap<string, string>): Result<StoredEx
   )()
 }
 
-/** Compares an earlier export with the present one. A resource that either of them may lack is unknown, never created or deleted. */
+/** Compares an earlier export with the current one. A resource that either of them may lack is unknown, never created or deleted. */
 export function changesSince(earlier: StoredExport, present: Export): ResourceReport[] {
   const gaps = [...present.unreadable, ...gapsOf(earlier)]
   const before = new Map(earlier.resources.map((resource) => [keyOf(resource), resource]))

@@ -24,8 +24,8 @@ export interface Survey {
 }
 
 /**
- * Compares the cluster with a desired state, and assesses every change. Sends only GET requests.
- * Fails with `usage` if two documents describe the same resource, or if the server's version cannot be read.
+ * Compares the cluster with a desired state, and assesses every change. Sends only GET requests. Fails with `usage` if
+ * two documents describe the same resource. Passes on the failures of API requests.
  * @param showsUnmanaged also read the resources and settings that the desired state does not name
  */
 export function surveyCluster(
@@ -92,7 +92,7 @@ async function surveyRest(
     ...unknown.map(({id = '', kind}) => keyOf({kind, id})),
   ])
   const rest = resources.filter((resource) => !described.has(keyOf(resource)))
-  // A document that could not be matched to its guest may describe any of them.
+  // Do not prune if a document could not be matched to its guest, because it may describe any of them.
   const canPrune = !unknown.some((report) => prunable.includes(kindOf(report)))
   const isPruned = (resource: Resource) =>
     canPrune &&
@@ -148,7 +148,7 @@ function isTemporary(cause: Failure): boolean {
   return leavesOpen(cause) || ['conflict', 'locked', 'no-quorum', 'permission'].includes(cause.kind)
 }
 
-/** Reduces an undo to the parts that are possible, and names the others. */
+/** Reduces an undo to the changes that are possible, and reports the rest. */
 async function withoutRefused(
   change: Change,
   {desired, present}: Comparison,

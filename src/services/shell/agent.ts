@@ -23,7 +23,7 @@ export interface CommandRequest {
 
 /** Result of a command: an exit code or a signal. */
 export interface CommandEnd extends Omit<CommandState, 'exited'> {
-  /** Process id in the guest. */
+  /** Process ID in the guest. */
   readonly pid: number
 }
 
@@ -76,7 +76,7 @@ export class AgentService extends Service {
 
   /**
    * Runs a command in a VM, and waits for its end.
-   * @returns `usage` for too much input, before anything is sent; `timeout` or `interrupted` with the process id while the
+   * @returns `usage` for too much input, before anything is sent; `timeout` or `interrupted` with the process ID while the
    * command is still running; `outcome-unknown` if it was started, but its result cannot be read
    */
   exec(vm: Guest, request: CommandRequest, waitOptions: WaitOptions): ResultAsync<CommandEnd, Failure> {
@@ -182,7 +182,7 @@ function lostSight(failed: Failure, vm: Guest, pid: number): Failure {
   )
 }
 
-/** Adds a command that solves the problem to the failure. */
+/** Adds a hint to an agent failure, with the command that fixes it. */
 export function withRemedy(failed: Failure, vm: Pick<Guest, 'name' | 'vmid'>): Failure {
   const name = vm.name ?? vm.vmid
   switch (failed.details?.reason) {

@@ -21,7 +21,7 @@ export interface ConsoleStreams {
    * next chunk waits until the previous promise settles.
    */
   onInput(take: (bytes: Uint8Array | undefined) => Promise<void>): () => void
-  /** Writes output to the terminal. Returns a promise if there is too much to continue immediately. */
+  /** Writes output to the terminal. Returns a promise if the caller must wait for the buffer to drain. */
   write(bytes: Uint8Array): Promise<void> | undefined
   /** Size of the terminal; undefined if the output goes elsewhere. */
   size(): TerminalSize | undefined
@@ -121,7 +121,7 @@ export class ConsoleService extends Service {
     }
   }
 
-  /** Passes on the input and the terminal's size, until the session ends. */
+  /** Forwards input and size changes to the console until the session ends. */
   private async together(
     terminal: Terminal,
     streams: ConsoleStreams,

@@ -87,7 +87,7 @@ export class GuestFileService extends Service {
       waitOptions.onStep?.({text: `copying to ${guestLabel(vm)}`, fraction: at / content.length})
       const appended = await this.shell(vm, APPEND, [part], waitOptions, piece)
       if (appended.isErr()) {
-        // The result is ignored, because the first failure is reported.
+        // Ignore a failed cleanup, because the original failure is reported.
         await this.shell(vm, FORGET, [part], {deadline: waitOptions.deadline})
         return appended.map(() => {})
       }

@@ -22,7 +22,7 @@ const TASKS = {qemu: 'qmdelsnapshot', lxc: 'vzdelsnapshot'} as const
 export interface SnapshotDeletion {
   /** Names, in the order of their deletion. */
   readonly delete: readonly string[]
-  /** Requested, but not found. */
+  /** Requested snapshots that do not exist. */
   readonly missing?: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export interface SnapshotPruning extends SnapshotDeletion {
   readonly decisions: readonly PruneDecision[]
 }
 
-/** Everything that one deletion needs. */
+/** The inputs of one snapshot deletion. */
 interface Removal {
   readonly look: SnapshotState
   readonly remove: readonly Snapshot[]
@@ -147,7 +147,7 @@ export class SnapshotDeleteService extends Service {
     const what = `deletion of the snapshot ${name} of ${guestLabel(guest)}`
     const sent = await this.send(guest, name, force, waitOptions)
     if (sent.isErr()) {
-      // If the reply was lost, the list shows whether the snapshot was deleted.
+      // If the response was lost, the list shows whether the snapshot was deleted.
       const after = sent.error.kind === 'outcome-unknown' ? await snapshotsOf(this.pve, guest) : undefined
       return after?.isOk() === true && !has(after.value, name) ? ok(undefined) : err(sent.error)
     }

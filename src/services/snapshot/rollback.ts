@@ -35,7 +35,7 @@ export interface RollbackPreview {
   readonly start: boolean
 }
 
-/** Everything that one rollback needs. */
+/** The inputs of one rollback. */
 interface Rollback {
   readonly guest: Guest
   /** Status of the guest before the rollback. */
@@ -199,8 +199,8 @@ export class SnapshotRollbackService extends Service {
   }
 
   /**
-   * Waits until the guest has the planned status. The server starts it with a separate task that it does not report, not even if
-   * that fails. If the snapshot includes the memory, the VM is always started.
+   * Waits until the guest has the planned status. The server starts it in a separate task, and reports neither that
+   * task nor its failure. If the snapshot includes the memory, the VM is always started.
    */
   private async settle({guest, run, status}: Rollback, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
     const {cluster, guests, power, taskList, tasks, clock: timing} = this

@@ -16,7 +16,7 @@ export interface SnapshotChange extends GuestChange {
   readonly snapshot: string
 }
 
-/** The current state of a guest on its present node. */
+/** The current state of a guest on its current node. */
 export interface SnapshotState {
   readonly guest: Guest
   readonly config: Readonly<Record<string, unknown>>
@@ -27,7 +27,7 @@ export interface SnapshotState {
 
 /**
  * Reads a guest's configuration, status and snapshots, and follows a migrated guest. Fails with `not-found` if the
- * guest was deleted, or if an API request fails.
+ * guest was deleted. Passes on the failures of API requests.
  */
 export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Failure> {
   const guests = pve.repository(GuestRepository)
@@ -40,8 +40,8 @@ export function lookAt(pve: Pve, listed: Guest): ResultAsync<SnapshotState, Fail
 }
 
 /**
- * Lists the snapshots of a guest, and follows a migrated guest. Fails with `not-found` if the guest was deleted, or if
- * an API request fails.
+ * Lists the snapshots of a guest, and follows a migrated guest. Fails with `not-found` if the guest was deleted. Passes
+ * on the failures of API requests.
  */
 export function snapshotsOf(pve: Pve, guest: Guest): ResultAsync<SnapshotSet, Failure> {
   return following(pve.repository(Inventory), guest, (at) => pve.repository(SnapshotRepository).list(at))

@@ -42,7 +42,7 @@ export interface AdditionPreview {
   readonly nodes: readonly string[]
 }
 
-/** A change of a storage as `--dry-run` prints it: only what differs. */
+/** A storage change as `--dry-run` prints it, with only the values that differ. */
 export interface ChangePreview {
   readonly action: 'set'
   readonly storage: string
@@ -199,7 +199,7 @@ export class StorageChangeService extends Service {
   private add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
     return secrets.read().andThen((hidden) =>
       repeatedIfLost(() => this.definitions.add(storage, type, {...values, ...hidden})).orElse((failed) =>
-        // If the answer was lost or late, the configuration shows whether the storage was added.
+        // If the response was lost or late, the configuration shows whether the storage was added.
         this.storages
           .find(storage)
           .andThen((found) => (isDefinedSo(found, {type, values}) ? okAsync(undefined) : errAsync(failed)))
@@ -267,7 +267,7 @@ function possibleChange(
   const known = storageTypeOf(type)
   const twice = remove.find((option) => values[option] !== undefined)
   if (twice !== undefined) return fail('usage', `cannot set and delete ${twice} at once`, {details: {field: twice}})
-  // The server checks types that are unknown here.
+  // Leave the validation of unknown storage types to the server.
   if (known === undefined) return ok(values)
   const options = [...known.changeable, 'bwlimit', 'content', 'nodes'].sort()
   const able = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]

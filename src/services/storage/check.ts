@@ -11,7 +11,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import {Service} from '../service.js'
 
-/** What a storage has to provide. */
+/** The requirements that a new volume has of a storage. */
 export interface SpaceNeed {
   readonly node: string
   readonly storage: string

@@ -32,7 +32,7 @@ export interface StopPreview {
 
 export type StoppedTask = StopPreview & TaskResult
 
-/** Without a terminal, the log is read only this often, to save requests. */
+/** Without a terminal, the log is read only once per this many polls, to save requests. */
 const POLLS_PER_LOG = 8
 
 /** Hooks that customize the wait for one kind of task. */
@@ -122,7 +122,7 @@ export class TaskService extends Service {
     )
   }
 
-  /** Plans to stop a task; one that has ended is left alone. */
+  /** Plans to stop a task. A task that has already ended needs no change. */
   planStop(upidText: string): ResultAsync<Plan<StopPreview, StoppedTask>, Failure> {
     return readUpid(upidText).asyncAndThen((upid) =>
       this.show(upidText).map(({exitStatus, state}) => {

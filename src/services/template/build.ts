@@ -51,8 +51,8 @@ type ServingTemplate = PlacedTemplate & {readonly serves: readonly string[]}
 type TemplatePlan = Plan<TemplatePreview, BuiltTemplate>
 
 /**
- * Fails with `not-supported` if the server is older than 8.4 and cannot build templates from images, or if reading the
- * version fails.
+ * Fails with `not-supported` if the server is older than 8.4 and cannot build templates from images. Passes on the
+ * failures of API requests.
  */
 export function requireImport(releases: ReleaseGate): ResultAsync<void, Failure> {
   return releases.require(

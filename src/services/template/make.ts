@@ -173,7 +173,7 @@ export class TemplateMaker extends Service {
       const storage = storageOf(source.volume) ?? ''
       const deleted = await storages.volumes(node, storage, {content: 'import'}).andThen((volumes) => {
         const file = volumes.find(({volume}) => volume === source.volume)
-        // A file on shared storage may have been deleted for another node already.
+        // A file on shared storage may already have been deleted through another node.
         return file === undefined
           ? okAsync<unknown, Failure>(undefined)
           : new ResultAsync<unknown, Failure>(

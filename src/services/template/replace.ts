@@ -72,7 +72,7 @@ export class TemplateReplacement extends Service {
     )
   }
 
-  /** Sets options. If the reply is lost, checks whether they were set. */
+  /** Sets options. If the response is lost, checks whether they were set. */
   private async set(
     vm: GuestRef,
     values: SettingValues & {readonly name: string},

@@ -13,16 +13,15 @@ import {findOwner} from './read.js'
 import {brokenReferences} from './references.js'
 import {requestOf} from './write.js'
 
-/** Stands in for a guest that the plan creates. Its requests are only checked. */
+/** A placeholder location for a guest that the plan creates. Requests for it are validated, but never sent. */
 const NEW_GUEST = {base: '/nodes/{node}/qemu/{vmid}/firewall', values: {node: 'node', vmid: '100'}}
 
 /** Proxmox VE accepts other keys in a rule that inserts a security group, but does not store them (`format_rules`). */
 const GROUP_RULE_KEYS: ReadonlySet<string> = new Set(['action', 'comment', 'enable', 'iface', 'type'])
 
 /**
- * Checks a firewall change. Invalid changes are returned as refusals.
- * Fails with `node-offline`, `ambiguous-name` or `permission` if the owner cannot be looked up, or if an API request
- * fails.
+ * Checks a firewall change. Invalid changes are returned as refusals. Fails with `node-offline`, `ambiguous-name` or
+ * `permission` if the owner cannot be looked up. Passes on the failures of API requests.
  */
 export function assessFirewall(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {action, id, keys, settings} = change
@@ -84,7 +83,7 @@ function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<strin
   })
 }
 
-/** The checks of `verify_rule` in pve-firewall that the API description does not have. */
+/** The checks of `verify_rule` in pve-firewall that the API schema does not have. */
 function ruleErrors(rule: Row, base: string, macros: ReadonlySet<string>): [string, string][] {
   const {action = '', iface, macro, proto, type} = rule
   const isInGroup = base.includes('{group}')

@@ -21,7 +21,8 @@ const FIREWALL_KIND: ResourceKind = {
     const options = reader.api.parameters(...OPTION_METHODS)
     return okAsync((key, value) => {
       if (splitKey(key).type !== 'option') return canonicalItem(key, value)
-      // No defaults are filled in: they differ between owners, and the API description has wrong ones, e.g. for `dhcp`.
+      // Do not fill in defaults: they differ between cluster, node and guest, and some in the API schema are wrong,
+      // e.g. for `dhcp`.
       return value === undefined ? '' : `=${options.canonical(key, value)}`
     })
   },

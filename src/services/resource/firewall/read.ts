@@ -48,8 +48,9 @@ const ANY_SETTING = dictionary({'*': '', 'alias:*': '', 'group:*': '', 'ipset:*'
 const LISTS = {alias: ['aliases', 'name'], ipset: ['ipset', 'name'], group: ['groups', 'group']} as const
 
 /**
- * Finds the cluster, node or guest that a firewall belongs to; undefined if it does not exist.
- * Fails with `node-offline`, `ambiguous-name` or `permission` if that cannot be determined, or if an API request fails.
+ * Finds the cluster, node or guest that a firewall belongs to; undefined if it does not exist. Fails with
+ * `node-offline`, `ambiguous-name` or `permission` if that cannot be determined. Passes on the failures of API
+ * requests.
  */
 export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner | undefined, Failure> {
   const name = id.slice(id.indexOf('/') + 1)

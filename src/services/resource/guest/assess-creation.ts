@@ -17,7 +17,7 @@ import {newestBackup} from './delete.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
 
-/** Stands for the VMID of a guest that has none yet. */
+/** A placeholder VMID for a guest that has none yet. */
 const ANY_VMID = 999_999_999
 
 /**

@@ -70,7 +70,7 @@ export function assessAgainst(
       ...(await Promise.all(disks.map((disk) => storageRefusals(disk, state, context)))).flat(),
       ...(await referenceRefusals(change, state, context)),
     ]
-    // One reason for each key is enough.
+    // Report only the first refusal for each key.
     const refusals = found.filter(({key}, index) => found.findIndex((other) => other.key === key) === index)
     const {guests} = yield* reader.once(guestIndex)
     const name = change.keys.includes(nameKey(guest.type)) ? textOf(change.settings[nameKey(guest.type)]) : ''

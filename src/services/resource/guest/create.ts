@@ -78,7 +78,7 @@ export function resumeFromSource(
 /** Returns fresh services, because those of the plan have cached the bridges and the VMIDs that they suggested. */
 export function creationServices({described = [], reader}: PlanContext): Pve {
   const pve = reader.pve.fresh()
-  // This includes guests with `absent: true`, whose files would otherwise refer to the new guest.
+  // Reserve the VMIDs of guests with `absent: true` too. Otherwise their files would refer to the new guest.
   const vmids = described.flatMap(({id, kind}) => (kind === 'vm' || kind === 'lxc' ? (vmidIn(id) ?? []) : []))
   pve.service(VmidPicker).reserve(vmids)
   return pve
@@ -92,7 +92,7 @@ export function waitsForOthers(cause: Failure, needs: unknown, {changes}: PlanCo
   const words = new Set(JSON.stringify(needs).split(/[^\w./-]+/))
   const isNeeded = ({action, desired: {document}, id, kind}: Change): boolean => {
     if (action === 'delete') return false
-    // A storage can be used without being named.
+    // A guest can use a storage without naming it, so any storage change may be relevant.
     if (kind === 'storage') return true
     if ((kind === 'vm' || kind === 'lxc') && !isOn(document['isTemplate'])) return false
     return words.has(id) || words.has(String(document['name']))

@@ -95,7 +95,7 @@ export async function newestBackup(
   return (await pve.service(BackupOwnerService).newest(type, ok(config), backups)).newest
 }
 
-/** Purging also edits backup jobs, so it is only used if Proxmox VE requires it. */
+/** Plans the deletion. Purges only if Proxmox VE requires it, because purging also edits backup jobs. */
 function planDeletion(guest: Guest, jobs: GuestJobs, pve: Pve) {
   const isReplicated = jobs.replications?.some(({vmids}) => vmids.includes(guest.vmid)) === true
   const purge = isReplicated || guest.haState !== undefined
@@ -155,7 +155,7 @@ function backupGap(
     if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS)
       return ok(`its newest backup is older than 24 hours (${backup.time})`)
 
-    // Only the backup knows what it contains: a disk may have been added or included since.
+    // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))
     const excluded = new Set(excludedDisks(guest.type, values).map(({key}) => key))
     const saved = doomedDisks(guest, values).filter(({key = ''}) => !excluded.has(key) && !key.startsWith('unused'))

@@ -15,7 +15,7 @@ const CONTENT = 'H4sIAAAAAAACA+3BAQ0AAADCoPdPbQ43oAAAAAAAAAAAAIA3A5reHScAKAAA'
 
 /**
  * Chooses the storage on a node for the empty archive. Fails with `refused` if the node has no storage for container
- * templates, or if an API request fails.
+ * templates. Passes on the failures of API requests.
  */
 export function archiveStorage(pve: Pve, node: string): ResultAsync<string, Failure> {
   return pve

@@ -143,7 +143,7 @@ function create(change: Change, context: WriteContext): ResultAsync<void, Failur
   })
 }
 
-/** Gives a new guest all its settings, starts it if that is wanted, and removes the mark last. Every step can be repeated. */
+/** Gives a new guest all its settings, starts it if that is wanted, and removes the marker last. Every step can be repeated. */
 function complete(id: string, desired: Desired, earlier: WriteContext): ResultAsync<void, Failure> {
   const context = fresh(earlier)
   const {reader, wait} = context

@@ -11,7 +11,7 @@ import type {ClusterReader} from '../../../repositories/resource/reader.js'
 export interface GuestIndex {
   /** All guests that the login may see. */
   readonly guests: readonly Guest[]
-  /** Why a guest's node did not answer, by VMID. Its name and status in `guests` may be outdated or missing. */
+  /** Why a guest's node did not respond, by VMID. Its name and status in `guests` may be outdated or missing. */
   readonly unreachable: ReadonlyMap<number, Failure>
 }
 

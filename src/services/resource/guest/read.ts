@@ -26,14 +26,14 @@ export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/
 export function readState(reader: ClusterReader, guest: Guest): ResultAsync<GuestState, Failure> {
   return safeTry(async function* () {
     const {lxc, ...answer} = yield* reader.object(`${guestPath(guest)}/config`)
-    // A stopped guest applies leftover pending values before it starts.
+    // A stopped guest has no pending changes to report, because it applies any leftover ones when it starts.
     const rows = guest.status === 'stopped' ? [] : yield* reader.rows(`${guestPath(guest)}/pending`)
     const waiting = rows.filter((row) => row['pending'] !== undefined || Number(row['delete']) > 0)
     const lines = Array.isArray(lxc) ? lxc.map((pair) => [pair].flat().join(': ').trimEnd()) : []
     const config = settingsFrom({...answer, lxc: lines}, () => true)
     const inEffect = waiting.map(({key, value}) => [String(key), value === undefined ? null : String(value)] as const)
     const described = {
-      // Without this key, a container is privileged. New containers have the opposite default.
+      // An existing container without `unprivileged` is privileged, although new containers default to unprivileged.
       ...(guest.type === 'lxc' && {unprivileged: '0'}),
       ...config,
       description: withoutOrigin(config['description']),
@@ -67,9 +67,9 @@ export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<
 }
 
 /**
- * Reads a guest as a resource; undefined if it does not exist.
- * Fails with `vmid-conflict` if a document names the VMID of a guest of the other type, `permission` if its pool may be
- * hidden, like `findGuest`, or if an API request fails.
+ * Reads a guest as a resource; undefined if it does not exist. Fails with `vmid-conflict` if a document names the VMID
+ * of a guest of the other type, `permission` if its pool may be hidden, or like `findGuest`. Passes on the failures of
+ * API requests.
  */
 export function readGuest(
   reader: ClusterReader,

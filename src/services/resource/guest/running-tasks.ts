@@ -8,7 +8,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../lookup/inventory.js'
 import {patience, type WaitOptions} from '../../operation/wait-options.js'
 
-/** The tasks that `apply` starts for guests. */
+/** Matches the types of tasks that `apply` starts for guests. */
 const GUEST_TASKS =
   /^(?:(?:qm|vz)(?:clone|config|create|destroy|move|reboot|shutdown|start|stop|template)|download|imgcopy|imgdel|move_volume|resize)$/
 

@@ -13,7 +13,7 @@ import {Inventory} from '../../lookup/inventory.js'
 
 type Config = Readonly<Record<string, unknown>>
 
-/** Tasks that put no data into a guest. */
+/** Matches tasks that write no data to a guest. */
 const HARMLESS = /^(?:(?:qm|vz)(?:clone|config|create|template)|resize|qmresize|qmmove|move_volume)$/
 const MAX_TASKS = 2000
 /** Allows for the difference between the clocks of the nodes, and for the time until a task starts. */
@@ -69,7 +69,7 @@ export function isUntouched(
   })
 }
 
-/** Leaves out the tasks of former guests with the same VMID. */
+/** Omits the tasks of former guests with the same VMID. */
 function sinceLastDeletion(tasks: readonly TaskSummary[]): TaskSummary[] {
   const deletions = tasks.filter(({state, type}) => type.endsWith('destroy') && state === 'ok')
   const deletedMs = Math.max(0, ...deletions.map(({startedAt}) => Date.parse(startedAt)))

@@ -62,7 +62,7 @@ export function configureGuest(
       if (refusal !== undefined) return err({...refusal.failure, message: `${key}: ${refusal.failure.message}`})
     }
 
-    // The server checks the protection before it applies a request.
+    // Remove the protection in a separate request, because the server checks it before applying any change.
     if (slots.length > 0 && keys.includes('protection') && wanted['protection'] !== '1')
       state = yield* sendSettings(['protection'], wanted, state, canonical, context)
     // Move and resize disks before setting their options, because a pending value would keep the old volume and size.
@@ -92,7 +92,7 @@ export function configureGuest(
   })
 }
 
-/** The text for a setting in a request. A slot that has data is always sent with its present volume and its real size. */
+/** Formats a setting for a request. A disk that holds data is always sent with its current volume and its real size. */
 export function valueToSend(key: string, wanted: Settings, {config, guest, running, settings}: GuestState): string {
   if (key === 'description') {
     const origin = readOrigin(config[key], guest.vmid)
@@ -102,7 +102,7 @@ export function valueToSend(key: string, wanted: Settings, {config, guest, runni
 
   const disk = isSlot(guest.type, key) ? diskChange(key, settings, wanted) : undefined
   if (disk?.wanted?.source === 'cloudinit' && disk.wanted.volume !== disk.present?.volume) {
-    // The server generates the drive, so the name of an earlier volume means nothing.
+    // The server regenerates the cloud-init drive, so the name of an earlier volume is irrelevant.
     const parts = [...disk.wanted.parts].filter(([name]) => name !== 'size' && name !== 'media')
     return diskText(`${disk.wanted.storage}:cloudinit`, new Map(parts))
   }
@@ -156,7 +156,7 @@ function sendSettings(
   if (keys.length === 0 && password === undefined) return okAsync(state)
   const {guest, pending, running} = state
   const {pve} = context.reader
-  // The mark in the notes stays, even if the description is removed.
+  // The marker in the notes stays, even if the description is removed.
   const entries = keys.map((key) => [key, valueToSend(key, wanted, state)] as const)
   // Sending the running value with different formatting would leave the change pending.
   const isReverted = ([key, value]: readonly [string, string]) =>

@@ -24,7 +24,7 @@ export const ROLE_KIND: ResourceKind = new ConfigResource(ROLE, {
   },
 })
 
-/** The realms that always exist, with the comments that they have unless another one is set. */
+/** The realms that always exist, with their default comments. */
 const BUILT_IN_REALMS = dictionary({pam: 'Linux PAM standard authentication', pve: 'Proxmox VE authentication server'})
 
 const comment = settingField('comment', TEXT, 'Free-text comment.')
@@ -79,12 +79,12 @@ export const USER_KIND: ResourceKind = new ConfigResource(USER, {
   kind: 'user',
   audit,
   readOnly: ['realm-type', 'tokens', 'totp-locked', 'tfa-locked-until'],
-  // Either a marker for second factors that are stored elsewhere, or the secret keys of an older release.
+  // `keys` holds either a marker for second factors that are stored elsewhere, or the secret keys of an older release.
   secrets: {tfaKeys: 'keys'},
   defaults: {expire: '0'},
   resets: {expire: '0'},
   touchedAlso: ['DELETE /access/groups/{groupid}', REALM_SYNC],
-  // No token may change a password, and users may have chosen their own since.
+  // Never overwrite a password: API tokens may not change it, and the user may have chosen a new one.
   keepsSecret: (key) => key === 'password',
   references: (id, settings) => [
     {kind: 'realm', id: id.slice(id.lastIndexOf('@') + 1), isLoose: true},

@@ -26,7 +26,7 @@ const NOT_PROPAGATED = ',propagate=0'
 const VALID_PATH =
   /^\/(access(\/(groups|realm)(\/[\w.-]+)?)?|(nodes|storage)(\/[\w.-]+)?|(mapping|pool|sdn)(\/[\w.-]+)*|vms(\/[1-9]\d{2,})?)?$/
 
-/** Deleting these objects also deletes their rows. */
+/** Requests that delete an object, and with it the object's ACL entries. */
 const DELETIONS = [
   ...GUEST_DELETION,
   REALM_SYNC,

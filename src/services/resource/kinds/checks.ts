@@ -59,7 +59,7 @@ export function plannedGuest({changes}: PlanContext, vmid: string): Change | und
 
 /**
  * Returns the guest's row in the cluster's list, or undefined. Fails with `permission` if the guest could be hidden
- * from this login, or if an API request fails.
+ * from this login. Passes on the failures of API requests.
  */
 export function guestRow(reader: ClusterReader, vmid: string): ResultAsync<Values | undefined, Failure> {
   return reader.rows('/cluster/resources', {type: 'vm'}).andThen((rows) => {

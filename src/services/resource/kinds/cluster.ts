@@ -44,7 +44,8 @@ class ClusterResource extends ConfigResource {
   constructor() {
     super(CLUSTER_OPTIONS, {
       kind: ID,
-      // The options are never created, so an explicit default is only copied to another cluster if it counts as a difference.
+      // The datacenter options are only ever updated. An explicit default must count as a difference, or it would not
+      // be copied to another cluster.
       inherits: true,
       folder: ID,
       methods: [`PUT ${CLUSTER_OPTIONS.path}`],

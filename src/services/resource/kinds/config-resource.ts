@@ -34,11 +34,13 @@ export interface ConfigOptions extends EntryResourceOptions {
   readonly keepsSecret?: (key: string, present: Resource) => boolean
   /** Kind-specific checks. `row` is the resource's row in the list, and empty for a new resource. */
   readonly assess?: (change: Change, context: PlanContext, row: Values) => Assessment | ResultAsync<Assessment, Failure>
-  /** Changes what is sent, where the server does not accept the settings as it returns them. */
+  /**
+   * Adjusts a change before it is sent, for settings that the server does not accept in the form that it returns them.
+   */
   readonly toSend?: (change: Change) => Change
 }
 
-/** An entry of the cluster's configuration, with its quirks given as options. */
+/** A configuration entry as a resource, with kind-specific behavior passed as options. */
 export class ConfigResource extends EntryResource {
   declare readonly fields: Dictionary<Field>
   declare readonly secrets: Dictionary<string>
@@ -101,7 +103,7 @@ export class ConfigResource extends EntryResource {
         const own = this.options.assess?.(change, context, row) ?? {}
         return (own instanceof ResultAsync ? own : okAsync(own)).map((rules) => {
           const exact = combined([rules, this.assessRequired(change), this.assessMasks(change, row)])
-          // The schema's message about the same key is less helpful.
+          // Skip schema errors for keys that already have a more helpful refusal.
           const refused = new Set(exact.refusals?.map(({key}) => key))
           return combined([exact, {...general, refusals: general.refusals?.filter(({key}) => !refused.has(key)) ?? []}])
         })

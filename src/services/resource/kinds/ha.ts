@@ -110,7 +110,7 @@ function assessResource({action, id, keys, settings}: Change, {reader}: PlanCont
     .orElse(() => okAsync(undefined))
     .map((guest) => {
       const expected = guest?.['type'] === 'lxc' ? 'ct' : 'vm'
-      // The status in the cluster's list can be some seconds old, so it does not decide whether to warn.
+      // Warn whatever the guest's listed status is, because that status can be a few seconds old.
       return combined([
         (state === 'started' || state === 'enabled') && {warnings: ['HA starts the guest if it is not running']},
         (state === 'stopped' || state === 'disabled') && {warnings: ['HA shuts the guest down if it is running']},

@@ -156,7 +156,7 @@ class ReplicationResource extends ConfigResource {
 }
 
 export const REPLICATION_KIND: ResourceKind = new ReplicationResource(
-  // Deleting only marks a job. Its next run removes it.
+  // Deleting a replication job only marks it for removal by its next run, so hide marked jobs.
   {...REPLICATION, list: {path: REPLICATION.path, rows: (rows) => rows.filter((row) => !('remove_job' in row))}},
   {
     kind: 'replication',

@@ -9,7 +9,10 @@ import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext} from '../kind.js'
 import {combined, loginOf, plannedFor, refuse} from './checks.js'
 
-/** A run must not remove the rights that it uses: it would stop halfway, and could neither be repeated nor undone. */
+/**
+ * Prevents a run from removing the permissions that it needs. Such a run would stop halfway, and could be neither
+ * repeated nor undone.
+ */
 
 /** The login must stay valid at least this long, or it could expire during the run. */
 const MIN_VALIDITY_MS = 3_600_000
@@ -24,8 +27,8 @@ const listGrants = ({pve}: ClusterReader) => pve.repository(GrantRepository).lis
 const listRoles = ({pve}: ClusterReader) => pve.repository(GrantRepository).roles()
 
 /**
- * Returns the entire access control list. Fails with `permission` if this login would see only part of it, or if an API
- * request fails.
+ * Returns the entire access control list. Fails with `permission` if this login would see only part of it. Passes on
+ * the failures of API requests.
  */
 export function allGrants(reader: ClusterReader): ResultAsync<Grant[], Failure> {
   return reader.requireAudit('/access', ['Sys.Audit']).andThen(() => reader.once(listGrants))
@@ -59,7 +62,7 @@ function keepGrants(context: PlanContext, isAffected: (grant: Grant) => boolean,
 }
 
 /**
- * True if new roles on one path would give the login less than it has there. The roles on a path replace the inherited ones
+ * True if new roles on a path would reduce the login's permissions there. Roles on a path replace inherited roles
  * instead of adding to them (`roles` in PVE::AccessControl).
  */
 function narrows(grants: readonly Grant[], context: PlanContext): ResultAsync<boolean, Failure> {
@@ -103,7 +106,7 @@ export function assessOwnRole({action, id, present, settings}: Change, context: 
 
 /**
  * Refuses to delete a group that gives the current login a role. Fails with `permission` if the access control list is
- * not fully visible, or if an API request fails.
+ * not fully visible. Passes on the failures of API requests.
  */
 export function assessOwnGroup({action, id}: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   return action === 'delete' ? keepGrants(context, (grant) => subjectOf(grant) === `group ${id}`) : okAsync({})

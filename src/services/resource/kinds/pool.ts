@@ -12,7 +12,7 @@ import {ConfigResource, without} from './config-resource.js'
 
 const sortedList = (text: string): string => [...new Set(splitList(text))].sort().join(',')
 
-/** The server only deletes empty pools. */
+/** Checks that a pool will be empty, because the server only deletes empty pools. */
 function assessDeletion({id}: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {reader} = context
   return safeTry(async function* () {
@@ -26,7 +26,7 @@ function assessDeletion({id}: Change, context: PlanContext): ResultAsync<Assessm
   })
 }
 
-/** A pool with its storages, which have their own requests. Guests name their pool themselves. */
+/** A pool and its storages, which are changed with separate requests. Guests set their pool in their own files. */
 class PoolResource extends ConfigResource {
   constructor() {
     const storages = {api: 'storage', type: 'list', flag: 'Storages that belong to the pool.'} as const

@@ -66,7 +66,10 @@ const STORAGE: EntryKind = {
 
 const KEY = 'encryption-key'
 
-/** The schema describes all types together. These are the options that the plugin of one type marks as `fixed`. */
+/**
+ * The options that a storage type's plugin marks as `fixed`. The API schema lacks this, because it describes all types
+ * together.
+ */
 function fixedKeys(name: string): string[] {
   const {changeable = [], fixed = [], required = []} = storageTypeOf(name) ?? {}
   const ofFiles = ['cifs', 'dir', 'nfs'].includes(name) ? ['snapshot-as-volume-chain'] : []

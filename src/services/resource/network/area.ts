@@ -12,7 +12,7 @@ import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
 
 /** A change that is saved but not in effect. */
 export interface StagedItem {
-  /** For messages. */
+  /** Describes the change in messages. */
   readonly text: string
   /** The resources that it can belong to, by `keyOf`. */
   readonly resources: readonly string[]
@@ -23,7 +23,7 @@ export interface StagedItem {
 /** Resources whose staged changes take effect together: the interfaces of one node, or the SDN. */
 export interface Area {
   readonly pending: Pending
-  /** Empty for the SDN. */
+  /** The node's name; empty for the SDN. */
   readonly node: string
   readonly kinds: readonly ResourceKind[]
   staged(reader: ClusterReader): ResultAsync<readonly StagedItem[], Failure>
@@ -128,7 +128,7 @@ export function unfinishedIn(
 
 /**
  * Checks that the network can be reloaded for a change. Fails with `conflict` if the reload would also apply changes
- * that someone else staged, or if the area cannot be read.
+ * that someone else staged. Passes on the failures of API requests.
  */
 export function assessReload(area: Area, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   return safeTry<Assessment, Failure>(async function* () {

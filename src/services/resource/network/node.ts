@@ -39,7 +39,8 @@ export const NODE_KIND: ResourceKind = {
   comparer(reader) {
     const parameters = reader.api.parameters(CONFIG)
     return okAsync((key, value = '') =>
-      // A node is never created, so an explicit default is only copied to another cluster if it counts as a difference.
+      // Nodes are only ever updated. An explicit default must count as a difference, or it would not be copied to
+      // another cluster.
       key === 'nameserver' ? [...new Set(splitList(value))].join(' ') : parameters.canonical(key, value),
     )
   },
@@ -63,7 +64,7 @@ export function listNodes(reader: ClusterReader): ResultAsync<Listing, Failure> 
 
 /**
  * True if the node is a member of the cluster. Fails with `node-offline` for an offline member, because a request to it
- * would only fail after a long wait, or if the API request fails.
+ * would only fail after a long wait. Passes on the failures of API requests.
  */
 export function isMember(reader: ClusterReader, node: string): ResultAsync<boolean, Failure> {
   return reader.rows('/nodes').andThen((rows) => {

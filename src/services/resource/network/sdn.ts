@@ -120,7 +120,7 @@ class StagedSdnEntry extends SdnEntry {
 const FABRIC_KIND = new StagedSdnEntry(FABRIC, {kind: 'sdn-fabric', audit: audit('fabrics')})
 const VNET_KIND = new StagedSdnEntry(VNET, {kind: 'sdn-vnet', audit: audit('zones'), readOnly: ['type']})
 
-/** In the order of their creation. */
+/** The staged SDN kinds, in creation order. */
 const STAGED_KINDS = [
   FABRIC_KIND,
   new StagedSdnEntry(FABRIC_NODE, {
@@ -142,7 +142,7 @@ const SDN: Area = {
   pending: 'sdn',
   node: '',
   kinds: STAGED_KINDS,
-  // Without the privilege, the lists would hide the changes of others.
+  // Require the privilege, because the lists would otherwise hide changes that other users have staged.
   staged: (reader) =>
     reader
       .requireAudit('/sdn', PRIVILEGES, true)

@@ -70,7 +70,7 @@ async function run(
 
     return ok(undefined)
   })
-  // If this fails too, the record lets the next run continue.
+  // If reverting fails too, the record lets the next run resume.
   for (const staging of waiting) await takeBack(staging, context, write)
   return result
 }
@@ -158,7 +158,7 @@ async function reload({node, pending}: Area, {reader: {pve}, undoOf, wait}: Writ
   wait.onStep?.({text: node === '' ? 'apply the SDN' : `reload the network of ${node}`})
   for (let attempt = 1; ; attempt++) {
     const applied = await pve.service(PendingService).apply(pending, node, wait)
-    // The task of an undo fails while the node is still reloading for the change itself.
+    // Retry during an undo, because its reload fails while the node is still reloading for the original change.
     const mayRetry = undoOf !== undefined && attempt < RELOAD_ATTEMPTS
     if (applied.isOk() || applied.error.kind !== 'task-failed' || !mayRetry) return applied
     await pve.clock.sleep(PAUSE_MS)

@@ -176,19 +176,19 @@ function fromStatus(error: RequestError, problem: Extract<Problem, {kind: 'statu
   // A parameter error can report a problem other than a bad value, such as a lock. Its text shows which.
   const fields = Object.entries(errors ?? {})
   const special = fields.map(([, fieldText]) => meaningOf(fieldText)).find((meaning) => meaning !== undefined)
-  const said =
+  const errorText =
     fields.length > 0 ? fields.map(([name, fieldText]) => `${name}: ${oneLine(fieldText)}`).join('; ') : oneLine(text)
   if (status === 400 && (special || (fields.length > 0 && fields.every(([, fieldText]) => isAboutState(fieldText))))) {
     const {hint, ...meaning} = special ?? {kind: 'conflict', details: {reason: 'state'}}
     const hints = [hint, pendingHint(error.path, fields)].filter((text) => text !== undefined)
-    return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + said, details)
+    return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + errorText, details)
   }
 
   const meaning = meaningOf(text)
   if (meaning && (status !== 501 || meaning.kind === 'not-supported'))
-    return withMeaning(meaning, cannot + said, details)
+    return withMeaning(meaning, cannot + errorText, details)
   if (status === 400) {
-    return failure('invalid-parameter', cannot + (said || 'a parameter is not accepted'), {
+    return failure('invalid-parameter', cannot + (errorText || 'a parameter is not accepted'), {
       hint: 'To list the accepted values, run the command with --help',
       details,
     })

@@ -19,7 +19,7 @@ interface Rule {
 }
 
 const SEE_STATUS = 'To check the nodes and the quorum: homelab proxmox cluster status'
-const AGAIN = 'Another operation holds the lock. Try again in a moment'
+const LOCK_HINT = 'Another operation holds the lock. Try again in a moment'
 
 /**
  * Proxmox VE reports errors only as text, with status 500 or as the exit status of a task. The first matching rule
@@ -87,13 +87,13 @@ const RULES: readonly Rule[] = [
     pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock|got lock timeout/,
     kind: 'locked',
     reason: 'lock-timeout',
-    hint: AGAIN,
+    hint: LOCK_HINT,
   },
   {
     pattern: /cfs-lock '(?<lock>[^']+)' error: got lock request timeout/,
     kind: 'locked',
     reason: 'lock-timeout',
-    hint: AGAIN,
+    hint: LOCK_HINT,
   },
 
   // Concurrent changes.

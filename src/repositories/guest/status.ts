@@ -27,17 +27,17 @@ export function pointFrom(row: Fields, {type}: GuestRef): UsagePoint {
   return defined({
     time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),
     cpuUsage: asNumber(row.cpu),
-    memoryUsedBytes: whole(row.mem),
-    diskUsedBytes: type === 'lxc' ? whole(row.disk) : undefined,
-    netInBytesPerSecond: whole(row.netin),
-    netOutBytesPerSecond: whole(row.netout),
-    diskReadBytesPerSecond: whole(row.diskread),
-    diskWriteBytesPerSecond: whole(row.diskwrite),
+    memoryUsedBytes: roundOptional(row.mem),
+    diskUsedBytes: type === 'lxc' ? roundOptional(row.disk) : undefined,
+    netInBytesPerSecond: roundOptional(row.netin),
+    netOutBytesPerSecond: roundOptional(row.netout),
+    diskReadBytesPerSecond: roundOptional(row.diskread),
+    diskWriteBytesPerSecond: roundOptional(row.diskwrite),
   })
 }
 
 /** Rounds averages, which have fractions of bytes. */
-function whole(value: unknown): number | undefined {
+function roundOptional(value: unknown): number | undefined {
   const number = asNumber(value)
   return number === undefined ? undefined : Math.round(number)
 }

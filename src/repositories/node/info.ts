@@ -163,7 +163,7 @@ function certificateFrom(node: string, row: Fields): NodeCertificate {
 }
 
 function pointFrom(row: Fields): NodeUsagePoint {
-  const whole = (value: unknown): number | undefined => {
+  const roundOptional = (value: unknown): number | undefined => {
     const number = asNumber(value)
     return number === undefined ? undefined : Math.round(number)
   }
@@ -172,10 +172,10 @@ function pointFrom(row: Fields): NodeUsagePoint {
     cpuUsage: asNumber(row.cpu),
     ioWait: asNumber(row.iowait),
     loadAverage: asNumber(row.loadavg),
-    memoryUsedBytes: whole(row.memused),
-    swapUsedBytes: whole(row.swapused),
-    rootUsedBytes: whole(row.rootused),
-    netInBytesPerSecond: whole(row.netin),
-    netOutBytesPerSecond: whole(row.netout),
+    memoryUsedBytes: roundOptional(row.memused),
+    swapUsedBytes: roundOptional(row.swapused),
+    rootUsedBytes: roundOptional(row.rootused),
+    netInBytesPerSecond: roundOptional(row.netin),
+    netOutBytesPerSecond: roundOptional(row.netout),
   })
 }

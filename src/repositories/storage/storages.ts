@@ -13,7 +13,15 @@ import {ask, asFlag, asText, records, type Fields} from '../reply.js'
 export type StorageParameters = Readonly<Record<string, Secret | boolean | number | string>>
 
 /** Fields that all storage types have. */
-const OWN: ReadonlySet<string> = new Set(['content', 'digest', 'disable', 'nodes', 'shared', 'storage', 'type'])
+const COMMON_FIELDS: ReadonlySet<string> = new Set([
+  'content',
+  'digest',
+  'disable',
+  'nodes',
+  'shared',
+  'storage',
+  'type',
+])
 
 /** The configuration of storages: `/storage`. */
 export class StorageRepository {
@@ -108,7 +116,7 @@ function definitionFrom(row: Fields): StorageDefinition {
 function optionsFrom(row: Fields): StorageOptions {
   const options: Record<string, number | string> = {}
   for (const [name, value] of Object.entries(row)) {
-    if (OWN.has(name) || value === null || value === undefined) continue
+    if (COMMON_FIELDS.has(name) || value === null || value === undefined) continue
     if (typeof value === 'number' || typeof value === 'string') options[name] = value
     // Some releases return property strings as objects.
     else if (typeof value === 'object')

@@ -17,7 +17,7 @@ export class Visibility extends Service {
     return this.access
       .permissions()
       .orElse(() => okAsync({'/': {}}))
-      .andThen((paths) => errAsync(Object.keys(paths).length > 0 ? missing : mayNothing(missing)))
+      .andThen((paths) => errAsync(Object.keys(paths).length > 0 ? missing : noPermissions(missing)))
   }
 
   /** Remark about an empty list, if the login may not see any guests; otherwise undefined. */
@@ -30,7 +30,7 @@ export class Visibility extends Service {
 const REMEDY =
   'A token with privilege separation needs its own permissions: Datacenter, Permissions, Add, API Token Permission'
 
-function mayNothing(missing: Failure): Failure {
+function noPermissions(missing: Failure): Failure {
   return failure('permission', `${missing.message}: this login has no permissions`, {
     hint: REMEDY,
     details: {...missing.details, reason: 'no-privileges'},

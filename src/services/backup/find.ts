@@ -104,7 +104,7 @@ export class BackupInventoryService extends Service {
           })
         }
 
-        return err(unseen.length > 0 ? notSeen(`backup ${volume}`, unseen) : noVolume(volume))
+        return err(unseen.length > 0 ? notFoundInListed(`backup ${volume}`, unseen) : noVolume(volume))
       },
     )
   }
@@ -123,7 +123,9 @@ export class BackupInventoryService extends Service {
         const owned = sameOwner(candidates, reference.guest)
         if (owned.isErr()) return err(owned.error)
         if (candidates.length === 0)
-          return err(unseen.length > 0 ? notSeen(`a backup of ${reference.guest}`, unseen) : noBackup(reference.guest))
+          return err(
+            unseen.length > 0 ? notFoundInListed(`a backup of ${reference.guest}`, unseen) : noBackup(reference.guest),
+          )
         return pickBackup(candidates, reference)
       })
     })
@@ -144,7 +146,7 @@ export class BackupInventoryService extends Service {
     const answers = await fanOut(
       requested,
       ({storage}) => storage,
-      (place) => this.ask(place, vmid),
+      (place) => this.listBackups(place, vmid),
       {parallel: PARALLEL, signal},
     )
     const missing: UnseenStorage[] = [...unseen]
@@ -168,7 +170,7 @@ export class BackupInventoryService extends Service {
   }
 
   /** Lists the backups on a storage. For a shared storage, tries another node if one does not respond. */
-  private async ask({nodes, shared, storage}: BackupPlace, vmid?: number): Promise<Result<Backup[], Failure>> {
+  private async listBackups({nodes, shared, storage}: BackupPlace, vmid?: number): Promise<Result<Backup[], Failure>> {
     let last: Failure = failure('unexpected', `storage ${storage} is on no node`)
     for (const node of nodes) {
       const listed = await this.backups.list(node, storage, vmid)
@@ -233,11 +235,11 @@ export function backupPlaces(
       .filter((nodeStorage) => nodeStorage.storage === storage)
       .sort((a, b) => naturalOrder(a.node, b.node))
     const shared = entries.some((nodeStorage) => nodeStorage.shared)
-    const able = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
-    if (shared && able.length > 0) requested.push({storage, shared, nodes: able})
-    if (!shared) for (const nodeName of able) requested.push({storage, shared, nodes: [nodeName]})
+    const suitable = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
+    if (shared && suitable.length > 0) requested.push({storage, shared, nodes: suitable})
+    if (!shared) for (const nodeName of suitable) requested.push({storage, shared, nodes: [nodeName]})
     for (const unusable of entries.filter((entry) => !usable(entry))) {
-      if (shared && able.length > 0) continue
+      if (shared && suitable.length > 0) continue
       const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
       unseen.push({storage, node: unusable.node, reason})
     }
@@ -257,8 +259,8 @@ function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | und
   const [guest, another] = found
   if (guest !== undefined && another === undefined) return ok({vmid: guest.vmid, type: guest.type})
   if (guest !== undefined) return err(ambiguousGuest(name, found))
-  const gone = vmidIn(name)
-  return ok(gone === undefined ? undefined : {vmid: gone})
+  const numericId = vmidIn(name)
+  return ok(numericId === undefined ? undefined : {vmid: numericId})
 }
 
 function sameOwner(backups: readonly Backup[], name: string): Result<void, Failure> {
@@ -284,7 +286,7 @@ function noVolume(volume: string): Failure {
   })
 }
 
-function notSeen(what: string, unseen: readonly UnseenStorage[]): Failure {
+function notFoundInListed(what: string, unseen: readonly UnseenStorage[]): Failure {
   return failure(
     'not-found',
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,

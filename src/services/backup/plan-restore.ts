@@ -44,7 +44,7 @@ export class RestorePreparation extends Service {
   ): Promise<Result<{readonly placed: PlacedRestore; readonly saved: SavedConfig}, Failure>> {
     const {backups, cluster} = this
     const {type, vmid} = backup
-    if (type === undefined || vmid === undefined) return err(unnamed(backup))
+    if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
     if (request.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
       return err(notLive(backup))
     const {all, from} = request.settings.storage
@@ -143,8 +143,8 @@ export class RestorePreparation extends Service {
         : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
     if (why !== undefined) return err(cannotInPlace(target, why))
     // Proxmox VE deletes a container's old volumes after the restore, but a VM's old volumes before it.
-    const room = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
-    const full = await this.reach.shortage(node, room)
+    const space = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
+    const full = await this.reach.shortage(node, space)
     if (full !== undefined) return err(full)
     const overflow = target.type === 'lxc' ? await this.overflow(node, base) : undefined
     if (overflow !== undefined) return err(cannotInPlace(target, overflow.message))
@@ -193,24 +193,24 @@ function kindOf(
   const isOriginal = request.recovery !== undefined || request.vmid === vmid
   if (request.done !== undefined) return ok(request.inPlace ? 'in-place' : isOriginal ? 'return' : 'copy')
   if (request.inPlace) {
-    const there = guests.find((guest) => guest.vmid === vmid)
-    if (there?.type === type) {
-      const other = otherGuest(request, backup, there)
+    const existing = guests.find((guest) => guest.vmid === vmid)
+    if (existing?.type === type) {
+      const other = otherGuest(request, backup, existing)
       return other === undefined ? ok('in-place') : err(other)
     }
 
     return err(
-      there === undefined
+      existing === undefined
         ? failure('not-found', `the ${guestNoun(type)} ${vmid} does not exist any more`, {
             hint: `To restore it: homelab proxmox backup restore ${shellWord(backup.volume)} --vmid ${vmid}`,
             details: {vmid},
           })
         : failure(
             'conflict',
-            `VMID ${vmid} is now a ${guestNoun(there.type)}, but the backup is of a ${guestNoun(type)}`,
+            `VMID ${vmid} is now a ${guestNoun(existing.type)}, but the backup is of a ${guestNoun(type)}`,
             {
               hint: 'Restore a copy: --as NAME',
-              details: {vmid, type: there.type},
+              details: {vmid, type: existing.type},
             },
           ),
     )
@@ -254,7 +254,7 @@ function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: RestoreReque
   }
 }
 
-function unnamed(backup: Backup): Failure {
+function unknownOwner(backup: Backup): Failure {
   return failure('refused', `${backup.volume} was renamed, so its guest is unknown`, {
     hint: 'Restore its name on the node (vzdump-qemu-VMID-DATE…), or use qmrestore or pct restore there',
     details: {volume: backup.volume},

@@ -104,8 +104,8 @@ export class BackupPruneService extends Service {
     if (ended.isErr()) return err(ended.error)
     const listed = await this.backups.list(node, storage, vmid)
     if (listed.isErr()) return err(listed.error)
-    const there = new Set(listed.value.map(({volume}) => volume))
-    const wrong = plan.backups.filter(({mark, volume}) => there.has(volume) === (mark === 'remove'))
+    const remainingVolumes = new Set(listed.value.map(({volume}) => volume))
+    const wrong = plan.backups.filter(({mark, volume}) => remainingVolumes.has(volume) === (mark === 'remove'))
     if (wrong.length > 0) {
       if (sent.isErr()) return err(sent.error)
       return fail('task-failed', `the backups on ${storage} are not as expected after pruning`, {
@@ -154,22 +154,22 @@ export class BackupPruneService extends Service {
       entries.push(...decided.value)
     }
 
-    const misdated = request.trustServer ? undefined : this.misdated(storage, entries)
-    if (misdated !== undefined) return err(misdated)
+    const checkFutureDates = request.trustServer ? undefined : this.checkFutureDates(storage, entries)
+    if (checkFutureDates !== undefined) return err(checkFutureDates)
     const checked = request.trustServer ? ok(undefined) : await this.compare(node, storage, entries, rules.value)
     if (checked.isErr()) return err(checked.error)
-    const spared = await this.spared(node, entries, rules.value, guests)
-    return spared.map((volumes) => plansOf(entries, {keep, node, storage}, volumes))
+    const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests)
+    return foreignVolumes.map((volumes) => plansOf(entries, {keep, node, storage}, volumes))
   }
 
   /** Returns the volumes that the server would delete only because it counts all backups with one VMID as those of one guest. */
-  private async spared(
+  private async foreignVolumes(
     node: string,
     entries: readonly PruneEntry[],
     keep: Retention,
     guests: readonly Guest[],
   ): Promise<Result<ReadonlySet<string>, Failure>> {
-    const spared: PruneEntry[] = []
+    const foreignVolumes: PruneEntry[] = []
     for (const guest of guests) {
       const counted = entries.filter(
         ({mark, type, vmid}) => (mark === 'keep' || mark === 'remove') && type === guest.type && vmid === guest.vmid,
@@ -186,10 +186,10 @@ export class BackupPruneService extends Service {
       if (foreign.value.length === 0 && items.every(({group}) => group === 'own')) continue
       const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
       const decided = decideRetention(items, keep, zone !== undefined && isTimeZone(zone) ? zone : 'UTC')
-      spared.push(...foreign.value, ...decided.filter(({mark}) => mark === 'keep').map(({item}) => item.entry))
+      foreignVolumes.push(...foreign.value, ...decided.filter(({mark}) => mark === 'keep').map(({item}) => item.entry))
     }
 
-    return ok(new Set(spared.filter(({mark}) => mark === 'remove').map(({volume}) => volume)))
+    return ok(new Set(foreignVolumes.filter(({mark}) => mark === 'remove').map(({volume}) => volume)))
   }
 
   /**
@@ -235,7 +235,7 @@ export class BackupPruneService extends Service {
    * Refuses to prune if a backup is dated in the future. It would count as the newest, and the real newest backup could
    * be deleted.
    */
-  private misdated(storage: string, entries: readonly PruneEntry[]): Failure | undefined {
+  private checkFutureDates(storage: string, entries: readonly PruneEntry[]): Failure | undefined {
     const now = this.serverClock.now()
     const ahead = entries.filter(({mark, time, type, vmid}) => {
       const counts = mark === 'keep' || mark === 'remove'

@@ -102,11 +102,14 @@ export class BackupRestoreService extends Service {
     const {done, start = false} = prepared.request
     if (done !== undefined) return this.finish(prepared, done.guest.vmid, done.task, start, options)
     return prepared.target === undefined
-      ? this.asNew(prepared, options)
+      ? this.restoreAsNew(prepared, options)
       : this.inPlace(prepared, prepared.target, options)
   }
 
-  private async asNew(prepared: PreparedRestore, waitOptions: WaitOptions): Promise<Result<RestoredGuest, Failure>> {
+  private async restoreAsNew(
+    prepared: PreparedRestore,
+    waitOptions: WaitOptions,
+  ): Promise<Result<RestoredGuest, Failure>> {
     const {backup, node, placement, plan, request, type} = prepared
     const {vmid, vmidsOn} = request
     const newGuest: NewGuestRequest = {
@@ -158,19 +161,19 @@ export class BackupRestoreService extends Service {
     }
 
     const safety = request.safetyCopy ? await this.safetyCopies.make(target, backup, waitOptions) : ok(undefined)
-    if (safety.isErr()) return err(await this.putBack(safety.error, target, running, waitOptions))
+    if (safety.isErr()) return err(await this.restartAfterFailure(safety.error, target, running, waitOptions))
     const copy = safety.value
     if (waitOptions.signal?.aborted === true) {
       const hint = copy && `To delete the safety copy: homelab proxmox backup delete ${shellWord(copy.volume)}`
       const failed = failure('interrupted', 'interrupted; nothing was restored', defined({hint}))
-      return err(await this.putBack(failed, target, running, waitOptions))
+      return err(await this.restartAfterFailure(failed, target, running, waitOptions))
     }
 
     const sent = await this.send(prepared, target.vmid, waitOptions)
     if (sent.isErr()) {
       const untouched = sent.error.kind !== 'outcome-unknown'
       const failed = withCopy(sent.error, copy)
-      return err(untouched ? await this.putBack(failed, target, running, waitOptions) : failed)
+      return err(untouched ? await this.restartAfterFailure(failed, target, running, waitOptions) : failed)
     }
 
     const what = `restore of ${guestLabel(target)}`
@@ -179,7 +182,7 @@ export class BackupRestoreService extends Service {
     const start = request.start ?? running
     if (ended.isErr() && start && goesOn(ended.error)) return err(withCopy(startLater(ended.error, target), copy))
     if (ended.isErr() && wasNotPermitted(ended.error))
-      return err(await this.putBack(withCopy(ended.error, copy), target, running, waitOptions))
+      return err(await this.restartAfterFailure(withCopy(ended.error, copy), target, running, waitOptions))
     if (ended.isErr())
       return err(withCopy(await withRemains(this.pve, ended.error, type, target.node, target.vmid), copy))
     const finished = await this.finish(prepared, target.vmid, ended.value, start, lasting(waitOptions, this.clock))
@@ -189,7 +192,12 @@ export class BackupRestoreService extends Service {
   }
 
   /** Restarts the guest if it was running. Used when the restore failed before it changed anything. */
-  private async putBack(failed: Failure, target: Guest, ran: boolean, waitOptions: WaitOptions): Promise<Failure> {
+  private async restartAfterFailure(
+    failed: Failure,
+    target: Guest,
+    ran: boolean,
+    waitOptions: WaitOptions,
+  ): Promise<Failure> {
     if (!ran) return failed
     waitOptions.onStep?.({text: `start ${guestLabel(target)} again`})
     const started = await this.power.power('start', target, {}, lasting(waitOptions, this.clock))

@@ -102,8 +102,8 @@ export class BackupRunService extends Service {
       if (now.isErr()) return err(now.error)
       if (moves >= MAX_MOVES || now.value.node === guest.node) return err(nothingDone(now.value))
       guest = now.value
-      const gone = checkDeadline(options, this.clock, `the backup of ${guestLabel(guest)}`)
-      if (gone !== undefined) return err(gone)
+      const waitFailure = checkDeadline(options, this.clock, `the backup of ${guestLabel(guest)}`)
+      if (waitFailure !== undefined) return err(waitFailure)
     }
   }
 

@@ -26,7 +26,7 @@ export class SafetyCopies extends Service {
     const notes = safetyCopyNotes(nameOf(target), restored.volume)
     const request = {mode: 'stop', compress: 'zstd', storage: restored.storage, protected: true, remove: false} as const
     const made = await this.runs.run(target, {...request, 'notes-template': notes}, waitOptions)
-    if (made.isErr()) return err(withoutCopy(target, await this.withdrawn(target, made.error, waitOptions)))
+    if (made.isErr()) return err(withoutCopy(target, await this.cancelRunningBackup(target, made.error, waitOptions)))
     if (!('volume' in made.value)) return ok(undefined)
     // A regular backup was already running and serves as the safety copy; leave it unmarked.
     if (made.value.adopted === true) return ok(made.value)
@@ -46,7 +46,7 @@ export class SafetyCopies extends Service {
   }
 
   /** Cancels the backup task if the command stopped waiting for it, because the task would keep the guest locked. */
-  private async withdrawn(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
+  private async cancelRunningBackup(target: Guest, failed: Failure, waitOptions: WaitOptions): Promise<Failure> {
     const {hint: _hint, upid, ...rest} = failed
     if (upid === undefined || !goesOn(failed) || failed.details?.['adopted'] === true) return failed
     waitOptions.onStep?.({text: `stop the safety copy of ${guestLabel(target)}`})

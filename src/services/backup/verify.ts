@@ -16,7 +16,7 @@ import {whereNow} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** How many times to list the storage, because a new volume can appear after its task has ended. */
-const LOOKS_FOR_VOLUME = 3
+const VOLUME_POLLS = 3
 const LOG_LINES_ON_FAILURE = 10
 
 /** A backup that exists on its storage. */
@@ -125,9 +125,9 @@ export class BackupVerification extends Service {
     expected: boolean,
   ): Promise<Result<Backup | undefined, Failure>> {
     const desired = archive === undefined ? undefined : volumeOfArchive(state.storage, archive)
-    for (let look = 1; ; look++) {
+    for (let attempt = 1; ; attempt++) {
       const listed = await this.volumes(guest, state)
-      const last = look >= (expected || listed.isErr() ? LOOKS_FOR_VOLUME : 1)
+      const last = attempt >= (expected || listed.isErr() ? VOLUME_POLLS : 1)
       if (listed.isErr() && last) return err(listed.error)
       const [found] = listed
         .unwrapOr([])
@@ -137,7 +137,7 @@ export class BackupVerification extends Service {
             (desired === undefined ? !before.has(volume) : volume === desired) && sizeBytes !== 1,
         )
       if (found !== undefined || last) return ok(found)
-      await this.clock.sleep(500 * look)
+      await this.clock.sleep(500 * attempt)
     }
   }
 
@@ -182,8 +182,8 @@ function taskFailed(
 ): Failure {
   // The exit status of a failed backup is only `job errors`, so also check the reason from the log.
   const isStopped = /interrupt/.test(report.exitStatus) || reason === undefined || reason === ''
-  const said = isStopped ? report.exitStatus : reason
-  const failed = taskFailure(`backup of ${guestLabel(guest)}`, report, log ?? [], said)
+  const errorText = isStopped ? report.exitStatus : reason
+  const failed = taskFailure(`backup of ${guestLabel(guest)}`, report, log ?? [], errorText)
   return {...failed, details: {...failed.details, vmid: guest.vmid, node: guest.node}}
 }
 

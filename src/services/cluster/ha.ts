@@ -71,7 +71,7 @@ export class HaService extends Service {
         apply: (options) =>
           changes
             ? (known === undefined ? this.ha.add(guest, settings) : this.ha.change(known.sid, settings))
-                .andThen(() => this.reached(guest, wanted, options))
+                .andThen(() => this.waitForState(guest, wanted, options))
                 .map(() => changeOf(guest, wanted, true))
             : okAsync(changeOf(guest, 'managed by HA', false)),
       })
@@ -91,21 +91,21 @@ export class HaService extends Service {
             ? okAsync(changeOf(guest, 'not managed by HA', false))
             : this.ha
                 .remove(known.sid)
-                .andThen(() => this.reached(guest, undefined, options))
+                .andThen(() => this.waitForState(guest, undefined, options))
                 .map(() => changeOf(guest, guest.status, true)),
       })
     })
   }
 
   /** Waits until the HA manager reports the given state, or no longer lists the guest. */
-  private reached(
+  private waitForState(
     guest: Guest,
     wanted: string | undefined,
     {deadline, detach = false, signal}: ApplyOptions,
   ): ResultAsync<void, Failure> {
     if (detach) return okAsync(undefined)
     let state: string | undefined
-    const look = async (): Promise<Result<void, Failure> | undefined> => {
+    const poll = async (): Promise<Result<void, Failure> | undefined> => {
       const seen = await this.info.ha()
       if (seen.isErr()) return err(seen.error)
       state = seen.value.services.find(({id}) => id.endsWith(`:${guest.vmid}`))?.state
@@ -125,6 +125,6 @@ export class HaService extends Service {
           })
     const {clock} = this
     const end = Math.min(deadline, clock.now() + LIMIT_MS)
-    return new ResultAsync(until(look, {clock, deadline: end, late, pauseMs: POLL_MS, signal}))
+    return new ResultAsync(until(poll, {clock, deadline: end, late, pauseMs: POLL_MS, signal}))
   }
 }

@@ -83,7 +83,10 @@ export class ClusterService extends Service {
               .sort(byName)
             const ofNodes = [...votesOf.values()].reduce((sum, n) => sum + n, 0)
             const total = ofNodes + (quorumDevice?.votes ?? 0)
-            const there = nodes.reduce((sum, node) => sum + (node.status === 'offline' ? 0 : (node.votes ?? 0)), 0)
+            const onlineVotes = nodes.reduce(
+              (sum, node) => sum + (node.status === 'offline' ? 0 : (node.votes ?? 0)),
+              0,
+            )
             return {
               ...(status.cluster !== undefined && {name: status.cluster.name}),
               standalone: status.cluster === undefined,
@@ -91,7 +94,7 @@ export class ClusterService extends Service {
               ...(ofNodes > 0 && {
                 votes: {
                   total,
-                  online: there + (quorumDevice?.connected === true ? quorumDevice.votes : 0),
+                  online: onlineVotes + (quorumDevice?.connected === true ? quorumDevice.votes : 0),
                   needed: Math.floor(total / 2) + 1,
                 },
               }),

@@ -94,8 +94,8 @@ export class ContainerSourceService extends Service {
     node: string,
     options: WaitOptions,
   ): Promise<Result<Fetched, Failure>> {
-    const there = volumeOn(node)
-    if (there !== undefined) return ok({volume: there})
+    const existingVolume = volumeOn(node)
+    if (existingVolume !== undefined) return ok({volume: existingVolume})
     const target = fetchTo?.(node)
     if (target === undefined || target.isErr())
       return fail('refused', target?.error ?? `the template is not on ${node}`)
@@ -205,8 +205,8 @@ export class ContainerSourceService extends Service {
   private listed(resources: ClusterResources, node: string | undefined) {
     return new ResultAsync(this.files.listIn('vztmpl', resources, {node})).map(({files}) =>
       files.map(({name, nodes, storage, volume}) => {
-        const able = placesOf('vztmpl', resources, {node, storage}).map((place) => place.node)
-        return {file: name, volume, on: (at: string) => nodes.includes(at) && able.includes(at)}
+        const suitable = placesOf('vztmpl', resources, {node, storage}).map((place) => place.node)
+        return {file: name, volume, on: (at: string) => nodes.includes(at) && suitable.includes(at)}
       }),
     )
   }
@@ -229,17 +229,17 @@ function templateStorage(
   storages: readonly NodeStorage[],
   {templateStorage: named}: FetchOptions,
 ): Result<NodeStorage, string> {
-  const able = storages.filter((nodeStorage) => nodeStorage.node === node && holdsTemplates(nodeStorage))
+  const suitable = storages.filter((nodeStorage) => nodeStorage.node === node && holdsTemplates(nodeStorage))
   if (named !== undefined) {
-    const chosen = able.find(({storage}) => storage === named)
+    const chosen = suitable.find(({storage}) => storage === named)
     return chosen === undefined ? err(`storage ${named} does not hold container templates on this node`) : ok(chosen)
   }
 
-  const [only] = able
+  const [only] = suitable
   if (only === undefined) return err('no storage on this node holds container templates')
-  if (able.length === 1) return ok(only)
-  const names = able.map(({storage}) => storage).join(', ')
-  const local = able.find(({storage}) => storage === 'local')
+  if (suitable.length === 1) return ok(only)
+  const names = suitable.map(({storage}) => storage).join(', ')
+  const local = suitable.find(({storage}) => storage === 'local')
   return local === undefined
     ? err(`several storages on this node hold container templates (${names}): choose with --template-storage`)
     : ok(local)

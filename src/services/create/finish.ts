@@ -358,8 +358,8 @@ export class GuestFinishService extends Service {
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
     if (!isOurs) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)
     if (status.isOk() && status.value !== 'stopped') {
-      const halted = await this.follow(() => this.guests.stop(guest), `stop of ${label}`, waitOptions)
-      if (halted.isErr()) return halted
+      const stoppedFailure = await this.follow(() => this.guests.stop(guest), `stop of ${label}`, waitOptions)
+      if (stoppedFailure.isErr()) return stoppedFailure
     }
 
     return this.follow(() => this.guests.delete(guest, {purge: true}), `removal of ${label}`, waitOptions)

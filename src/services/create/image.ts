@@ -37,19 +37,19 @@ export class ImageService extends Service {
     const place = {node, storage, shared, nodes: [node]}
     const listed = await this.arrivals.there({content: 'import', name: image.file, place})
     if (listed.isErr()) return err(listed.error)
-    const there = listed.value
-    const file = {node, storage, shared, volume, present: there !== undefined}
-    if (there === undefined || image.checksum !== undefined) return ok(file)
+    const existing = listed.value
+    const file = {node, storage, shared, volume, present: existing !== undefined}
+    if (existing === undefined || image.checksum !== undefined) return ok(file)
     const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
-    if (size === undefined || there.sizeBytes === undefined)
+    if (size === undefined || existing.sizeBytes === undefined)
       return ok({...file, warning: `${volume} is used without checking that it matches ${image.url}`})
-    if (size === there.sizeBytes) return ok(file)
+    if (size === existing.sizeBytes) return ok(file)
     return fail(
       'already-exists',
-      `${volume} differs from ${image.url}: ${formatSize(there.sizeBytes)} instead of ${formatSize(size)}`,
+      `${volume} differs from ${image.url}: ${formatSize(existing.sizeBytes)} instead of ${formatSize(size)}`,
       {
         hint: `Add --checksum, which gives the file its own name, or use the existing file with --image ${volume}`,
-        details: {volume, sizeBytes: there.sizeBytes, urlSizeBytes: size},
+        details: {volume, sizeBytes: existing.sizeBytes, urlSizeBytes: size},
       },
     )
   }
@@ -79,13 +79,13 @@ export function importStorage(
   storages: readonly NodeStorage[],
   named: string | undefined,
 ): Result<NodeStorage, Failure> {
-  const able = storages.filter(
+  const suitable = storages.filter(
     (nodeStorage) => nodeStorage.node === node && nodeStorage.available && holdsFiles(nodeStorage, 'import'),
   )
-  const desired = named === undefined ? able : able.filter((nodeStorage) => nodeStorage.storage === named)
+  const desired = named === undefined ? suitable : suitable.filter((nodeStorage) => nodeStorage.storage === named)
   const [only, another] = desired
   if (only !== undefined && another === undefined) return ok(only)
-  const names = able.map((nodeStorage) => nodeStorage.storage)
+  const names = suitable.map((nodeStorage) => nodeStorage.storage)
   if (only === undefined) {
     return fail(
       'refused',

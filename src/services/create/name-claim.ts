@@ -20,11 +20,16 @@ export class NameClaim extends Service {
    */
   async settle(guest: FreshGuest, waitOptions: WaitOptions, {keep = false} = {}): Promise<Result<void, Failure>> {
     const other = await this.namesakes.owner(guest, waitOptions.signal)
-    return other === undefined ? ok(undefined) : err(await this.giveWay(guest, other, keep, waitOptions))
+    return other === undefined ? ok(undefined) : err(await this.releaseName(guest, other, keep, waitOptions))
   }
 
   /** Gives up the name: renames the new guest first, because removing it can take a long time. */
-  private async giveWay(guest: FreshGuest, other: Guest, keep: boolean, waitOptions: WaitOptions): Promise<Failure> {
+  private async releaseName(
+    guest: FreshGuest,
+    other: Guest,
+    keep: boolean,
+    waitOptions: WaitOptions,
+  ): Promise<Failure> {
     const {name, node, type, vmid} = guest
     const spare = spareName(name, vmid)
     const values = type === 'qemu' ? {name: spare} : {hostname: spare}

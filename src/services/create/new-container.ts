@@ -192,8 +192,8 @@ class PreparedContainers implements PreparedGuests {
 
 /** The volume of the template on a node, existing or after the download, or why there is none. */
 function volumeOn(found: FoundSource, node: string): Result<string, string> {
-  const there = found.volumeOn(node)
-  if (there !== undefined) return ok(there)
+  const existingVolume = found.volumeOn(node)
+  if (existingVolume !== undefined) return ok(existingVolume)
   return (
     found.fetchTo?.(node).map(({volume}) => volume) ?? err('the container template is not on a storage of this node')
   )

@@ -63,7 +63,7 @@ export class VmNewMaker extends Service implements GuestMaker<VmCreateRequest> {
   prepare(request: VmCreateRequest, resources: ClusterResources): ResultAsync<PreparedGuests, Failure> {
     const {source} = request
     if (source.kind === 'template') return failAsync('unexpected', 'a new VM is not made from a template')
-    return new ResultAsync(this.look({...request, source}, resources))
+    return new ResultAsync(this.findSource({...request, source}, resources))
   }
 
   resume({layers, source}: VmCreateRequest, {guest, mark}: UnfinishedGuest): Result<SetupSteps, Failure> {
@@ -72,7 +72,7 @@ export class VmNewMaker extends Service implements GuestMaker<VmCreateRequest> {
     return ok({expected: mark.devices, ...defined({diskBytes})})
   }
 
-  private async look(request: NewRequest, resources: ClusterResources): Promise<Result<PreparedGuests, Failure>> {
+  private async findSource(request: NewRequest, resources: ClusterResources): Promise<Result<PreparedGuests, Failure>> {
     const {cloudInit, hardware, layers, password, source} = request
     const values = cloudInitValues(cloudInit)
     if (values.isErr()) return err(values.error)

@@ -75,7 +75,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
   /** Places each guest as if the previous ones already existed. If one cannot be created, all are refused. */
   prepare(batches: readonly GuestBatch<R>[]): ResultAsync<PreparedGuest[], Failure> {
     return Result.combine(
-      batches.map((batch) => this.named(batch).mapErr((failed) => aboutOne(failed, batch, batches))),
+      batches.map((batch) => this.named(batch).mapErr((failed) => withGuestName(failed, batch, batches))),
     )
       .andThen((named) => checkTogether(named).map(() => named))
       .asyncAndThen((named) =>
@@ -113,7 +113,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
         .andThen((prepared) => new ResultAsync(placeAll(prepared, batch, seen)))
         .andThen((found) => this.checkDisks(found.guests, resources).map(() => found))
         .andThen((found) => this.checkOptions(request, found.guests).map(() => found))
-      if (placed.isErr()) return err(aboutOne(placed.error, batch, batches))
+      if (placed.isErr()) return err(withGuestName(placed.error, batch, batches))
       const sharesName = request.allowDuplicate === true
       const keepsMark = request.handover !== undefined
       guests.push(...placed.value.guests.map((guest) => ({guest, sharesName, keepsMark})))
@@ -175,7 +175,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
             }),
       )
       .andThen(() => this.creation.check(request))
-      .andThen(() => (count > 1 ? checkAlike(this.creation.addresses(request)) : ok(undefined)))
+      .andThen(() => (count > 1 ? checkNoStaticAddress(this.creation.addresses(request)) : ok(undefined)))
   }
 
   /** Refuses storages that do not exist on any node. If some nodes have the storage, the placement chooses one of them. */
@@ -208,7 +208,7 @@ export class GuestPreparation<R extends GuestCreateRequest> extends Service {
 }
 
 /** Adds the name of the guest to a failure, if several guests are created. */
-function aboutOne(failed: Failure, {request}: GuestBatch<GuestCreateRequest>, all: readonly unknown[]): Failure {
+function withGuestName(failed: Failure, {request}: GuestBatch<GuestCreateRequest>, all: readonly unknown[]): Failure {
   return all.length === 1
     ? failed
     : {...failed, message: `${request.name}: ${failed.message}`, details: {...failed.details, guest: request.name}}
@@ -238,7 +238,7 @@ function checkTogether(orders: readonly NamedBatch<GuestCreateRequest>[]): Resul
 }
 
 /** Refuses a static address for several guests. */
-function checkAlike([address]: readonly string[]): Result<void, Failure> {
+function checkNoStaticAddress([address]: readonly string[]): Result<void, Failure> {
   if (address === undefined) return ok(undefined)
   return fail('usage', `cannot combine the static address ${address} with --count`, {
     hint: 'Use DHCP, or create the guests one by one',

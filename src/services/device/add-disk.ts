@@ -90,11 +90,11 @@ export class DiskPlaceService extends Service {
     }
 
     return slotFor(target, spec, desired).asyncAndThen((placed) => {
-      const there = {...placed, storage}
+      const location = {...placed, storage}
       if (source.kind === 'new') {
         return this.storages
           .require({...requirements, storage, bytes: source.sizeBytes})
-          .map((state) => ({...there, state, sizeBytes: source.sizeBytes}))
+          .map((state) => ({...location, state, sizeBytes: source.sizeBytes}))
       }
 
       return this.importable(source.from, desired.workingStorage)
@@ -102,7 +102,7 @@ export class DiskPlaceService extends Service {
         .andThen((volume) => checkImportable(guestNoun(type), volume))
         .andThen((volume) =>
           this.storages.require({...requirements, storage, bytes: volume.sizeBytes ?? 0}).map((state) => ({
-            ...there,
+            ...location,
             state,
             ...(volume.sizeBytes !== undefined && {sizeBytes: volume.sizeBytes}),
           })),

@@ -54,7 +54,7 @@ export class NicService extends Service {
       const value = settings.next[key] ?? ''
       return checkUnlocked(target, `set ${key}`)
         .andThen(() => requireNic(guest, settings, key))
-        .andThen((nic) => (nic.pending === 'remove' ? err(goes(target, key)) : ok(nic)))
+        .andThen((nic) => (nic.pending === 'remove' ? err(pendingRemoval(target, key)) : ok(nic)))
         .andThen((nic) => checkChanges(type, netOptions(type, value), changes).map((net) => ({nic, net})))
         .asyncAndThen(({net, nic}): ResultAsync<PlannedChange, Failure> => {
           if (sameOptions(net, netOptions(type, value))) {
@@ -140,7 +140,7 @@ function completed({guest, settings}: DeviceTarget, spec: NetSpec): Result<NetSp
 }
 
 /** Names of the options in messages. */
-const SAID = dictionary<string>({
+const OPTION_LABELS = dictionary<string>({
   tag: 'vlan',
   macaddr: 'mac',
   hwaddr: 'mac',
@@ -156,7 +156,9 @@ function checkChanges(type: GuestType, before: NetSpec, changes: NicChanges): Re
     ...(!isFixed(merged.get('ip6')) && changes['gw6'] === undefined && {gw6: undefined}),
   })
   const given = new Map(
-    Object.entries(changes).flatMap(([name, value]) => (value === undefined ? [] : [[SAID[name] ?? name, value]])),
+    Object.entries(changes).flatMap(([name, value]) =>
+      value === undefined ? [] : [[OPTION_LABELS[name] ?? name, value]],
+    ),
   )
   for (const [gateway, address] of [
     ['gateway', 'ip'],
@@ -178,7 +180,7 @@ function sameOptions(a: NetSpec, b: NetSpec): boolean {
   return left?.size === right?.size && [...(left ?? [])].every(([name, value]) => right?.get(name) === value)
 }
 
-function goes({guest}: DeviceTarget, key: string): Failure {
+function pendingRemoval({guest}: DeviceTarget, key: string): Failure {
   return failure('conflict', `${key} of ${guestLabel(guest)} will be removed at the next restart`, {
     hint: 'Add a new one instead: nic add',
     details: {reason: 'waits-for-removal', nic: key},

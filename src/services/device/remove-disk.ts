@@ -44,7 +44,12 @@ export class DiskReleaseService extends Service {
         if (disk.pending === 'remove') return ok({...planned, facts: {...facts, restartNeeded: true}})
         return checkUnlocked(target, what, {protection: true})
           .andThen(() => checkKind(guest, disk, what, NOT_DETACHED))
-          .map(() => ({...planned, warnings: bootWarning(target, key), set: {delete: key}, finish: letGoOf(disk)}))
+          .map(() => ({
+            ...planned,
+            warnings: bootWarning(target, key),
+            set: {delete: key},
+            finish: detachResult(disk),
+          }))
       })
     })
   }
@@ -187,7 +192,7 @@ function checkPair(from: DeviceTarget, to: DeviceTarget, what: string): Result<v
   return checkUnlocked(to, what)
 }
 
-function letGoOf({key, volume}: GuestDisk) {
+function detachResult({key, volume}: GuestDisk) {
   return ({guest, settings}: DeviceTarget): ResultAsync<DeviceFacts, Failure> => {
     const left = diskAt(guest.type, settings, key)
     if (left !== undefined) return okAsync({disk: left, volume, restartNeeded: true})

@@ -99,7 +99,9 @@ export const CHECKS = {
             nameOf,
           )
           .map((plans) =>
-            judged('locks', plans, (locks) => lockFindings(locks, all, facts.settings.login === 'root@pam', onNode)),
+            evaluateResults('locks', plans, (locks) =>
+              lockFindings(locks, all, facts.settings.login === 'root@pam', onNode),
+            ),
           ),
     ),
 
@@ -121,7 +123,7 @@ export const CHECKS = {
         }))
         return [
           ...unavailableStorages(storages.filter(({content}) => content.includes('backup'))),
-          ...judged('backups', results, () => []),
+          ...evaluateResults('backups', results, () => []),
           ...backupFindings({
             guests,
             nodes,
@@ -145,7 +147,9 @@ export const CHECKS = {
       facts.ofNodes((node) => facts.pve.repository(JobRepository).replicationRuns(node)),
       facts.resources(),
     ] as const).map(([runs, {guests}]) =>
-      judged('replications', runs, (lists) => replicationFindings(lists.flat(), guests, facts.pve.serverClock.now())),
+      evaluateResults('replications', runs, (lists) =>
+        replicationFindings(lists.flat(), guests, facts.pve.serverClock.now()),
+      ),
     ),
 
   pools: (facts) => ResultAsync.combine([poolHealth(facts), cephHealth(facts)]).map((found) => found.flat()),
@@ -161,7 +165,7 @@ export const CHECKS = {
         return facts
           .ofEach(all, ({device, node}) => disks.condition(node, device), nameOfDisk)
           .map((conditions) => [
-            ...judged('smart', nodes, () => []),
+            ...evaluateResults('smart', nodes, () => []),
             ...conditions.flatMap((disk) => (disk.ok ? [] : [notChecked('smart', disk.error, disk.target)])),
             ...physicalDiskFindings(
               all.map((disk, at) => ({...disk, ...(conditions[at]?.ok === true && conditions[at].value)})),
@@ -176,7 +180,7 @@ export const CHECKS = {
     // Listing the systemd services takes up to 14 seconds on a busy node.
     const services = facts.ofNodes((node) => info.services(node).map((found) => ({node, services: found})), 2)
     return ResultAsync.combine([services, facts.resources()] as const).map(([answers, {nodes}]) =>
-      judged('services', answers, (known) => serviceFindings(known, nodes.length === 1)),
+      evaluateResults('services', answers, (known) => serviceFindings(known, nodes.length === 1)),
     )
   },
 
@@ -185,7 +189,7 @@ export const CHECKS = {
       facts.ofNodes((node) => facts.pve.repository(NodeInfoRepository).certificates(node)),
       facts.onNode(),
     ] as const).map(([certificates, onNode]) =>
-      judged('certificates', certificates, (lists) =>
+      evaluateResults('certificates', certificates, (lists) =>
         certificateFindings(lists.flat(), facts.pve.serverClock.now(), onNode),
       ),
     ),
@@ -193,11 +197,11 @@ export const CHECKS = {
   clocks: (facts) =>
     facts
       .ofNodes((node) => facts.pve.service(NodeInfoService).measuredTime(node))
-      .map((times) => judged('clocks', times, clockFindings)),
+      .map((times) => evaluateResults('clocks', times, clockFindings)),
 
   versions: (facts) =>
     ResultAsync.combine([facts.nodes(), facts.onNode()] as const).map(([nodes, onNode]) =>
-      judged('versions', nodes, (details) => versionFindings(details, onNode)),
+      evaluateResults('versions', nodes, (details) => versionFindings(details, onNode)),
     ),
 
   updates: (facts) => {
@@ -212,7 +216,7 @@ export const CHECKS = {
               : okAsync({node, sources}),
           ),
       )
-      .map((nodes) => judged('updates', nodes, updateFindings))
+      .map((nodes) => evaluateResults('updates', nodes, updateFindings))
   },
 
   permissions: (facts) =>
@@ -244,8 +248,8 @@ export const CHECKS = {
           ),
         ] as const).map(([vmids, configs]) => [
           ...unavailableStorages(storages),
-          ...judged('disks', vmids, (free) => diskFindings(orphaned.filter(({vmid}) => free.includes(vmid)))),
-          ...judged('disks', configs, (known) => unusedDiskFindings(known, all, storages)),
+          ...evaluateResults('disks', vmids, (free) => diskFindings(orphaned.filter(({vmid}) => free.includes(vmid)))),
+          ...evaluateResults('disks', configs, (known) => unusedDiskFindings(known, all, storages)),
         ])
       },
     ),
@@ -254,7 +258,9 @@ export const CHECKS = {
     ResultAsync.combine([facts.guests(), facts.resources()] as const).andThen(([guests, {guests: all}]) =>
       facts
         .ofEach(guests, (guest) => facts.pve.service(SnapshotService).of(guest), nameOf)
-        .map((found) => judged('snapshots', found, (sets) => snapshotFindings(sets, all, facts.pve.serverClock.now()))),
+        .map((found) =>
+          evaluateResults('snapshots', found, (sets) => snapshotFindings(sets, all, facts.pve.serverClock.now())),
+        ),
     ),
 } satisfies Record<string, Check>
 
@@ -312,7 +318,7 @@ async function ownBackups(
 }
 
 /** Evaluates the successful results, and adds a single finding for all missing ones. */
-function judged<T>(
+function evaluateResults<T>(
   check: string,
   results: readonly TargetResult<T>[],
   judge: (values: T[]) => Diagnosis[],
@@ -340,7 +346,7 @@ function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failu
 function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
   const disks = facts.pve.repository(PhysicalDiskRepository)
   return ResultAsync.combine([facts.ofNodes((node) => disks.pools(node), 2), facts.onNode()] as const).map(
-    ([pools, onNode]) => judged('pools', pools, (lists) => poolFindings(lists.flat(), onNode)),
+    ([pools, onNode]) => evaluateResults('pools', pools, (lists) => poolFindings(lists.flat(), onNode)),
   )
 }
 

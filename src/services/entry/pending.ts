@@ -23,7 +23,7 @@ export interface PendingResult extends PendingPreview, TaskResult {
 }
 
 /** A node counts as unreachable if it does not respond for this long after a network change. */
-const SILENCE_MS = 60_000
+const UNRESPONSIVE_MS = 60_000
 
 /** Applies and reverts pending network changes. */
 export class PendingService extends Service {
@@ -57,7 +57,7 @@ export class PendingService extends Service {
         .wait(upid, what, waitOptions, {
           onPoll: async (silent) => {
             if (!silent) heard = this.clock.now()
-            return this.clock.now() - heard > SILENCE_MS ? cutOff(node, upid) : undefined
+            return this.clock.now() - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
           },
         })
         .andThen((task) => (task.outcome === 'failed' ? this.tasks.waitOk(upid, what, waitOptions) : okAsync(task)))
@@ -85,18 +85,18 @@ export class PendingService extends Service {
 
   private answers(node: string, upid: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     let answer: Result<void, Failure> = ok(undefined)
-    const look = async (): Promise<Result<void, Failure> | undefined> => {
+    const poll = async (): Promise<Result<void, Failure> | undefined> => {
       answer = (await this.nodes.status(node)).map(() => undefined)
       return answer.isOk() ? answer : undefined
     }
     const late = (): Result<void, Failure> =>
-      answer.mapErr((failed) => (failed.kind === 'interrupted' ? failed : cutOff(node, upid)))
-    const deadline = this.clock.now() + SILENCE_MS
-    return new ResultAsync(until(look, {clock: this.clock, deadline, late, pauseMs: 1000, signal: waitOptions.signal}))
+      answer.mapErr((failed) => (failed.kind === 'interrupted' ? failed : unreachableAfterReload(node, upid)))
+    const deadline = this.clock.now() + UNRESPONSIVE_MS
+    return new ResultAsync(until(poll, {clock: this.clock, deadline, late, pauseMs: 1000, signal: waitOptions.signal}))
   }
 }
 
-function cutOff(node: string, upid: string): Failure {
+function unreachableAfterReload(node: string, upid: string): Failure {
   return failure('outcome-unknown', `node ${node} has not responded since its network was changed`, {
     hint: `On the node's local console, correct /etc/network/interfaces and run: ifreload -a`,
     upid,

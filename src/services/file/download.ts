@@ -136,12 +136,12 @@ export class FileDownloadService extends Service {
 
   private async plan(download: PlannedDownload): Promise<Result<DownloadPlan, Failure>> {
     const {checksum, content, from, name, place, sizeBytes} = download
-    const there = await this.arrivals.there(download)
-    if (there.isErr()) return err(there.error)
-    const present = there.value
+    const existing = await this.arrivals.there(download)
+    if (existing.isErr()) return err(existing.error)
+    const present = existing.value
     if (present !== undefined && !isSame(download, present)) return err(alreadyThere(download, present))
-    const room = present === undefined ? await this.arrivals.room(place, sizeBytes ?? 0) : ok(undefined)
-    if (room.isErr()) return err(room.error)
+    const space = present === undefined ? await this.arrivals.room(place, sizeBytes ?? 0) : ok(undefined)
+    if (space.isErr()) return err(space.error)
     const changes = present === undefined
     return ok(
       makePlan<DownloadPreview, DownloadedFile>({

@@ -217,11 +217,11 @@ export class VolumeFileService extends Service {
   ): Promise<Result<FileList, Failure>> {
     const unknown = unknownPlace(resources, request)
     if (unknown !== undefined) return err(unknown)
-    const able = placesOf(content, resources, request)
-    const requested = able.filter(
+    const suitable = placesOf(content, resources, request)
+    const requested = suitable.filter(
       (nodeStorage) =>
         !nodeStorage.shared ||
-        able.find(({shared, storage}) => shared && storage === nodeStorage.storage) === nodeStorage,
+        suitable.find(({shared, storage}) => shared && storage === nodeStorage.storage) === nodeStorage,
     )
     const {limit, storages} = this
     const done = await fanOut(

@@ -25,16 +25,16 @@ export class VolumeFinder extends Service {
   async nodesWith(volume: string, resources: ClusterResources, node?: string): Promise<Result<FoundVolume, Failure>> {
     const [storage = ''] = volume.split(':')
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map((nodeEntry) => nodeEntry.node))
-    const able = resources.storages.filter(
+    const suitable = resources.storages.filter(
       (nodeStorage) =>
         nodeStorage.storage === storage &&
         nodeStorage.available &&
         online.has(nodeStorage.node) &&
         (node === undefined || nodeStorage.node === node || nodeStorage.shared),
     )
-    if (able.length === 0) return err(noStorage(storage, volume, resources, node))
-    const requested = able.filter(
-      (nodeStorage, index) => !nodeStorage.shared || able.findIndex(({shared}) => shared) === index,
+    if (suitable.length === 0) return err(noStorage(storage, volume, resources, node))
+    const requested = suitable.filter(
+      (nodeStorage, index) => !nodeStorage.shared || suitable.findIndex(({shared}) => shared) === index,
     )
     const done = await fanOut(
       requested,
@@ -48,8 +48,8 @@ export class VolumeFinder extends Service {
       const queried = requested[index] as NodeStorage
       if (!result.ok && result.error.kind !== 'permission') return err(result.error)
       if (result.ok) seen.push(...result.value)
-      if (result.ok && !result.value.some((each) => each.volume === outer(volume))) continue
-      for (const each of queried.shared ? able : [queried]) nodes.add(each.node)
+      if (result.ok && !result.value.some((each) => each.volume === containingArchive(volume))) continue
+      for (const each of queried.shared ? suitable : [queried]) nodes.add(each.node)
     }
 
     const sizeBytes = seen.find((entry) => entry.volume === volume)?.sizeBytes
@@ -58,7 +58,7 @@ export class VolumeFinder extends Service {
 }
 
 /** Returns the archive that contains a disk such as `local:import/appliance.ova/disk-1.vmdk`. */
-function outer(volume: string): string {
+function containingArchive(volume: string): string {
   return volume.replace(/^([^:]+:import\/[^/]+\.ova)\/.*$/, '$1')
 }
 

@@ -33,15 +33,15 @@ export function choosePlace(
   const unknown = unknownPlace(resources, request)
   if (unknown !== undefined) return err(unknown)
   const desired = placesOf(content, resources, {node: request.node})
-  const able = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
-  const places = able.filter(
-    (nodeStorage, index) => !nodeStorage.shared || able.findIndex((each) => isSame(each, nodeStorage)) === index,
+  const suitable = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
+  const places = suitable.filter(
+    (nodeStorage, index) => !nodeStorage.shared || suitable.findIndex((each) => isSame(each, nodeStorage)) === index,
   )
   const [only, another] = places
   if (only === undefined) return err(noPlace(content, resources, request, desired))
   if (another !== undefined) return err(severalPlaces(content, resources, request, places))
   const nodes = nodesOf(only, resources)
-  const candidates = able.map(({node}) => node).sort(naturalOrder)
+  const candidates = suitable.map(({node}) => node).sort(naturalOrder)
   const node = near.find((nodeName) => candidates.includes(nodeName)) ?? candidates[0] ?? only.node
   return ok({node, nodes, storage: only.storage, shared: only.shared})
 }

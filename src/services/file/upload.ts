@@ -94,13 +94,13 @@ export class FileUploadService extends Service {
     const {node, storage} = place.value
     const receiver = reachable.includes(node) ? node : answering
     const upload = {content, place: place.value, name: name.value, sizeBytes, checksum, receiver, source, verify}
-    const there = await this.arrivals.there(upload)
-    if (there.isErr()) return err(there.error)
-    const before = there.value
+    const existing = await this.arrivals.there(upload)
+    if (existing.isErr()) return err(existing.error)
+    const before = existing.value
     const refusal =
       (before !== undefined && !request.overwrite ? alreadyThere(upload, before) : undefined) ??
       (await this.forbidden(upload)) ??
-      (request.ignoreSpace ? undefined : await this.tooBig({...upload, before}))
+      (request.ignoreSpace ? undefined : await this.checkFreeSpace({...upload, before}))
     if (refusal !== undefined) return err(refusal)
     return ok(
       makePlan({
@@ -174,9 +174,9 @@ export class FileUploadService extends Service {
     )
     const upid = found.find((taskId) => taskId !== undefined)
     if (upid !== undefined) return ok(upid)
-    const there = (await this.arrivals.there(upload)).unwrapOr(undefined)
-    if (there?.sizeBytes === sizeBytes && there.createdAt !== before?.createdAt)
-      return ok({...fileFrom(there, place), changed: true})
+    const existing = (await this.arrivals.there(upload)).unwrapOr(undefined)
+    if (existing?.sizeBytes === sizeBytes && existing.createdAt !== before?.createdAt)
+      return ok({...fileFrom(existing, place), changed: true})
     return err({
       ...failed,
       message: `${failed.message}. Neither its task nor the file was found, so most likely nothing was stored`,
@@ -212,7 +212,7 @@ export class FileUploadService extends Service {
   }
 
   /** Checks the free space on the storage, and on the receiving node, which buffers the file first. */
-  private async tooBig({before, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
+  private async checkFreeSpace({before, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
     const storage = await this.arrivals.room(place, sizeBytes - (before?.sizeBytes ?? 0))
     if (storage.isErr()) return storage.error
     const root = receiver === undefined ? undefined : (await this.nodes.rootSpace(receiver)).unwrapOr(undefined)

@@ -133,7 +133,7 @@ export class ConfigService extends Service {
   check(type: GuestType, request: ConfigRequest): ResultAsync<ConfigRequest, Failure> {
     const set: Record<string, string> = {}
     for (const [key, text] of Object.entries(request.set)) {
-      if (isSecretKey(key)) return errAsync(secretInTheOpen(type, key))
+      if (isSecretKey(key)) return errAsync(secretAsArgument(type, key))
       const value = key === nameKey(type) ? checkGuestName(text) : wireValue(type, key, text)
       if (value.isErr()) return errAsync(value.error)
       set[key] = value.value
@@ -185,7 +185,7 @@ export class ConfigService extends Service {
             preview: {changes},
             changes: changes.length > 0,
             warnings,
-            apply: (options) => new ResultAsync(this.carryOut(delta, options)),
+            apply: (options) => new ResultAsync(this.execute(delta, options)),
           }),
           reading,
         }
@@ -206,15 +206,15 @@ export class ConfigService extends Service {
     })
   }
 
-  private async carryOut(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
+  private async execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
     if (changes.length === 0) return ok({...changeOf(reading.guest, reading.guest.status, false), changes: []})
     const sent = await repeatedIfLost(() => this.send(plan))
     if (sent.isErr()) {
       const {kind} = sent.error
-      if (kind === 'digest-changed') return err(await this.overtaken(plan, sent.error))
+      if (kind === 'digest-changed') return err(await this.concurrentChangeFailure(plan, sent.error))
       // The server may have made the change, but was too busy to reply in time.
-      if (kind !== 'outcome-unknown' || !(await this.isSo(plan))) return err(sent.error)
+      if (kind !== 'outcome-unknown' || !(await this.isApplied(plan))) return err(sent.error)
     }
 
     const {guest, upid} = sent.unwrapOr({guest: reading.guest, upid: undefined})
@@ -310,7 +310,7 @@ export class ConfigService extends Service {
     return (await this.guests.status(guest)).unwrapOr('stopped') === 'stopped' ? {} : {pendingCloudInit: true}
   }
 
-  private async isSo({reading, changes}: ConfigDelta): Promise<boolean> {
+  private async isApplied({reading, changes}: ConfigDelta): Promise<boolean> {
     if (changes.some(({after}) => after === MASK)) return false
     const now = await this.read(reading.guest)
     return now
@@ -318,7 +318,7 @@ export class ConfigService extends Service {
       .unwrapOr(false)
   }
 
-  private async overtaken({reading, changes}: ConfigDelta, failed: Failure): Promise<Failure> {
+  private async concurrentChangeFailure({reading, changes}: ConfigDelta, failed: Failure): Promise<Failure> {
     const {guest, values} = reading
     const now = await this.read(guest)
     const meanwhile = now.isOk() ? configDifferences(values, now.value.values) : []
@@ -326,7 +326,7 @@ export class ConfigService extends Service {
     const what =
       meanwhile.length === 0
         ? 'its snapshots changed, or a change was reverted'
-        : meanwhile.map((difference) => sayDifference(difference)).join('; ')
+        : meanwhile.map((difference) => formatDifference(difference)).join('; ')
     return failure(
       'digest-changed',
       `${guestLabel(guest)} was changed in the meantime (${what}); nothing was changed`,
@@ -387,7 +387,7 @@ export function isWaiting(value: PendingValue | undefined): boolean {
 }
 
 /** Formats a change as one line: `cores: 2 -> 4`. */
-function sayDifference({key, before, after}: ConfigDifference): string {
+function formatDifference({key, before, after}: ConfigDifference): string {
   const short = (value: ConfigValue): string => {
     const [line = '', ...rest] = plainValue(value).split('\n')
     return rest.length > 0 || line.length > 60 ? `${line.slice(0, 60)}…` : line
@@ -396,7 +396,7 @@ function sayDifference({key, before, after}: ConfigDifference): string {
   return after === undefined ? `${key} was removed` : `${key}: ${short(before)} -> ${short(after)}`
 }
 
-function secretInTheOpen(type: GuestType, key: string): Failure {
+function secretAsArgument(type: GuestType, key: string): Failure {
   return failure('usage', `${key} is a secret and cannot be an argument`, {
     hint:
       type === 'qemu' ? 'Use stdin: homelab proxmox vm cloudinit set NAME --password-stdin' : 'Set it in the container',

@@ -97,7 +97,7 @@ export class AddressService extends Service {
  * Reasons why a guest cannot report its addresses. Any other failure concerns the server or the login, and is passed
  * on.
  */
-const NOT_TOLD: ReadonlySet<unknown> = new Set([
+const UNREPORTED_REASONS: ReadonlySet<unknown> = new Set([
   'agent-command-disabled',
   'agent-fell-silent',
   'agent-frozen',
@@ -110,7 +110,7 @@ const NOT_TOLD: ReadonlySet<unknown> = new Set([
 
 /** True if the guest cannot report its addresses, although the server and the login work. */
 export function isUnreported(why: Failure): boolean {
-  return NOT_TOLD.has(why.details?.reason)
+  return UNREPORTED_REASONS.has(why.details?.reason)
 }
 
 function fromConfiguration(

@@ -153,7 +153,7 @@ export class PowerService extends Service {
         isGuestNotThere(failed) || isNotRunning(failed) || isAlreadyRunning(failed)
           ? whereNow(this.cluster, guest).andThen((now) => {
               if (now.node !== guest.node) return this.power(verb, now, options, waitOptions)
-              return isGuestNotThere(failed) ? errAsync(failed) : this.perhapsDone(verb, now, options, failed)
+              return isGuestNotThere(failed) ? errAsync(failed) : this.acceptIfInState(verb, now, options, failed)
             })
           : errAsync(failed),
       )
@@ -166,7 +166,7 @@ export class PowerService extends Service {
   }
 
   /** If the server says that there is nothing to do, this is a success only if the guest has the expected status. */
-  private perhapsDone(
+  private acceptIfInState(
     verb: PowerVerb,
     guest: Guest,
     options: PowerOptions,

@@ -71,7 +71,7 @@ export class UnlockService extends Service {
                 // Needs a ticket of root@pam; containers have no such request.
                 .change(guest, `unlock ${guestLabel(guest)}`, {delete: 'lock', skiplock: true}, {inTask: false})
                 .map(() => ({...changeOf(guest, status, true), lock}))
-                .mapErr((failed) => (isRootOnly(failed) ? onTheNode(guest, lock, 'permission', seesAll) : failed)),
+                .mapErr((failed) => (isRootOnly(failed) ? needsNodeShell(guest, lock, 'permission', seesAll) : failed)),
           }),
         )
       })
@@ -97,11 +97,11 @@ export class UnlockService extends Service {
       })
     }
 
-    return guest.type === 'lxc' ? onTheNode(guest, lock, 'not-supported', seesAll) : undefined
+    return guest.type === 'lxc' ? needsNodeShell(guest, lock, 'not-supported', seesAll) : undefined
   }
 }
 
-function onTheNode(guest: Guest, lock: string, kind: 'not-supported' | 'permission', seesAll: boolean): Failure {
+function needsNodeShell(guest: Guest, lock: string, kind: 'not-supported' | 'permission', seesAll: boolean): Failure {
   const tasks = seesAll ? 'No task is running' : 'None of your tasks is running (other tasks are not visible to you)'
   const who =
     kind === 'permission' ? 'only root@pam with a password can unlock it' : 'the API cannot unlock a container'

@@ -160,10 +160,12 @@ export class WaitService extends Service {
     this.follow(wait, now.value)
 
     const verdicts: Verdict[] = []
-    const look = this.look.at(wait.guest, now.value, wait.waitOptions, wait.request.addresses)
+    const checker = this.look.at(wait.guest, now.value, wait.waitOptions, wait.request.addresses)
     for (const condition of wait.request.conditions) {
       const seen =
-        judgeState(condition, now.value, wait.request) ?? wait.held.get(condition) ?? (await look.judge(condition))
+        evaluateStatus(condition, now.value, wait.request) ??
+        wait.held.get(condition) ??
+        (await checker.judge(condition))
       // A request aborted by Ctrl-C says nothing about the guest, so keep the previous state.
       if (isStopped(wait)) return undefined
       if ('kind' in seen) return err(seen)
@@ -242,7 +244,7 @@ export class WaitService extends Service {
  * Evaluates a condition against the guest's status. A guest that this command started and that has stopped again will
  * stay stopped, unless HA restarts it.
  */
-function judgeState(condition: WaitCondition, now: GuestNow, {startedByUs}: WaitRequest): Verdict | undefined {
+function evaluateStatus(condition: WaitCondition, now: GuestNow, {startedByUs}: WaitRequest): Verdict | undefined {
   const isOver = startedByUs === true && now.status === 'stopped' && now.lock === undefined && !now.haManaged
   return isOver && needsRunning(condition)
     ? {state: 'impossible', seen: 'it has stopped again'}

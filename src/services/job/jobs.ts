@@ -27,7 +27,7 @@ import {repeatedIfLost} from '../operation/repeat.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
 /** The number of next runs in a preview. */
-const RUNS_TOLD = 3
+const PREVIEW_RUNS = 3
 
 export interface JobGuest {
   readonly vmid: number
@@ -151,7 +151,7 @@ export class BackupJobService extends Service {
         const job = jobs.find((candidate) => candidate.id === id)
         if (job === undefined) return err(notThere(id, isNew))
         const left = jobDifferences(job.options, parameters, unset)
-        if (left.length > 0) return err(otherwise(id, left))
+        if (left.length > 0) return err(changedConcurrently(id, left))
         return ok({...viewOf(job, guests), changed, changes, warnings})
       })
   }
@@ -207,7 +207,7 @@ export class BackupJobService extends Service {
     if (schedule === undefined) return okAsync([])
     const event = parseCalendarEvent(schedule)
     if (event.isErr()) return errAsync(badSchedule(schedule, event.error))
-    return this.jobs.analyze(schedule, this.clock.now() / 1000, RUNS_TOLD).andThen((runs) =>
+    return this.jobs.analyze(schedule, this.clock.now() / 1000, PREVIEW_RUNS).andThen((runs) =>
       runs.length === 0
         ? fail('usage', `the schedule "${schedule}" never runs`, {
             hint: SCHEDULE_HINT,
@@ -283,7 +283,7 @@ function notThere(id: string, created: boolean): Failure {
     : failure('conflict', `backup job ${id} was deleted at the same time`, {details: {id}})
 }
 
-function otherwise(id: string, left: readonly JobDifference[]): Failure {
+function changedConcurrently(id: string, left: readonly JobDifference[]): Failure {
   return failure(
     'conflict',
     `another user changed backup job ${id} at the same time: ${left.map(({key, before}) => `${key} is ${before ?? 'not set'}`).join(', ')}`,

@@ -44,25 +44,25 @@ export function optionsFrom(
   return Result.combine([ids(guests), ids(add), ids(remove), ids(exclude)]).andThen(
     ([chosen, added, removed, excluded]): Result<JobOptions, Failure> => {
       const change = (added ?? removed) !== undefined
-      if (change && before?.vmids === undefined) return err(namesNone())
+      if (change && before?.vmids === undefined) return err(noGuestList())
       const drop = new Set(removed)
       const vmids = change
         ? [...new Set([...(before?.vmids ?? []), ...(added ?? [])])].filter((vmid) => !drop.has(vmid))
         : chosen
-      if (change && vmids?.length === 0) return err(nobodyLeft())
+      if (change && vmids?.length === 0) return err(noGuestsLeft())
       return ok({...rest, ...(vmids !== undefined && {vmids}), ...(excluded !== undefined && {exclude: excluded})})
     },
   )
 }
 
-function namesNone(): Failure {
+function noGuestList(): Failure {
   return failure('usage', 'this job has no list of guests to change', {
     hint: 'Name the guests to back up, or use --exclude',
     details: {field: 'add'},
   })
 }
 
-function nobodyLeft(): Failure {
+function noGuestsLeft(): Failure {
   return failure('usage', 'the job would have no guests', {
     hint: 'Delete the job, or disable it with --disable',
     details: {field: 'remove'},
@@ -95,13 +95,13 @@ export function afterwards(before: BackupJob | undefined, request: JobOptions, u
  * exclusions.
  */
 export function checkComplete({vmids, all, pool, exclude, schedule}: JobOptions): Result<void, Failure> {
-  const ways = [vmids !== undefined, all === true, pool !== undefined].filter(Boolean).length
+  const selectionCount = [vmids !== undefined, all === true, pool !== undefined].filter(Boolean).length
   const problem =
     schedule === undefined
       ? (['missing schedule', 'schedule'] as const)
-      : ways === 0
+      : selectionCount === 0
         ? (['missing guests', 'guest'] as const)
-        : ways > 1
+        : selectionCount > 1
           ? (['a job can have a list of guests, all guests, or a pool, but only one of these', 'guest'] as const)
           : vmids !== undefined && exclude !== undefined
             ? (['--exclude cannot be used with a list of guests', 'exclude'] as const)

@@ -41,14 +41,14 @@ export function jobWarnings(job: JobOptions, resources: ClusterResources): Resul
 }
 
 function noBackups(storage: string, known: boolean, {storages}: ClusterResources): Failure {
-  const able = [
+  const suitable = [
     ...new Set(storages.filter(({content}) => content.includes('backup')).map((nodeStorage) => nodeStorage.storage)),
   ].sort()
   return failure(
     known ? 'refused' : 'not-found',
     known ? `storage "${storage}" does not hold backups` : `storage "${storage}" not found, disabled or not accessible`,
     {
-      hint: `Storages for backups: ${able.join(', ') || 'none'}`,
+      hint: `Storages for backups: ${suitable.join(', ') || 'none'}`,
       details: {field: 'storage', value: storage, reason: known ? 'storage-content' : 'storage-unknown'},
     },
   )

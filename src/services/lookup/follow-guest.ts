@@ -20,8 +20,8 @@ export function whereNow(cluster: Inventory, guest: Guest): ResultAsync<Guest, F
     if (now === undefined) return errAsync(vanished(guest))
     if (now.node === guest.node || name === undefined) return okAsync({...now, ...defined({name})})
     return cluster.current({type, names: [String(vmid)]}).andThen((current) => {
-      const there = find(current) ?? now
-      return (there.name ?? name) === name ? okAsync({...there, name}) : errAsync(vanished(guest))
+      const currentGuest = find(current) ?? now
+      return (currentGuest.name ?? name) === name ? okAsync({...currentGuest, name}) : errAsync(vanished(guest))
     })
   })
 }

@@ -5,7 +5,7 @@ import {until} from '../../domain/time/until.js'
 import {Service} from '../service.js'
 
 /** How long to wait for another client to rename its guest, if both clients have used the same name. */
-const PATIENCE_MS = 10_000
+const RENAME_WAIT_MS = 10_000
 
 /**
  * Detects guests that several clients give the same name at the same time. Names cannot be reserved, so each client
@@ -15,14 +15,14 @@ export class Namesakes extends Service {
   /** Returns the other guest that wins a name conflict; undefined if this guest can keep its name. */
   async owner(guest: Pick<Guest, 'name' | 'vmid'>, signal?: AbortSignal): Promise<Guest | undefined> {
     let other: Guest | undefined
-    const look = async (): Promise<Result<Guest | undefined, never> | undefined> => {
+    const poll = async (): Promise<Result<Guest | undefined, never> | undefined> => {
       other = await this.other(guest)
       // If both clients detect the conflict, the guest with the lower VMID keeps the name.
       return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
     }
     const {clock} = this
-    const deadline = clock.now() + PATIENCE_MS
-    await until(look, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
+    const deadline = clock.now() + RENAME_WAIT_MS
+    await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
     return other
   }
 

@@ -19,13 +19,13 @@ export function chooseNode<C extends NodeCandidate>(
 ): Result<{placement: Placement<C>; candidate: C}, Failure> {
   if (named === undefined) {
     const [best] = placement.candidates
-    return best === undefined ? err(nowhere(guest, placement)) : ok({placement, candidate: best})
+    return best === undefined ? err(noEligibleNode(guest, placement)) : ok({placement, candidate: best})
   }
 
   const known = checkNode(named, guest, resources)
   if (known.isErr()) return err(known.error)
-  const able = placement.candidates.find((candidate) => candidate.node === named)
-  if (able !== undefined) return ok({placement, candidate: able})
+  const suitable = placement.candidates.find((candidate) => candidate.node === named)
+  if (suitable !== undefined) return ok({placement, candidate: suitable})
   const {lacks, reason} = placement.rejected.find(({node}) => node === named) ?? {reason: 'not eligible'}
   return err(cannotTake(lacks === undefined ? 'refused' : 'no-capacity', named, guest, reason))
 }
@@ -68,7 +68,7 @@ const HINTS = {
   vmids: 'Use --vmid, or enlarge the range in the configuration (vmids)',
 } as const
 
-function nowhere(guest: string, {rejected}: Placement<NodeCandidate>): Failure {
+function noEligibleNode(guest: string, {rejected}: Placement<NodeCandidate>): Failure {
   const lacks = rejected.find((rejection) => rejection.lacks !== undefined)?.lacks
   return failure(
     lacks === undefined ? 'refused' : 'no-capacity',

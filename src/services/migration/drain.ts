@@ -128,8 +128,8 @@ export class DrainService extends Service {
     }
 
     const {blocked, withStopped} = resumed && journal !== undefined ? journal : {}
-    const there = facts.nodes.find((nodeEntry) => nodeEntry.node === node)
-    const isOn = there !== undefined && inMaintenance(there)
+    const drainedNode = facts.nodes.find((nodeEntry) => nodeEntry.node === node)
+    const isOn = drainedNode !== undefined && inMaintenance(drainedNode)
     const hasHa = facts.guests.some((guest) => guest.node === node && leavesByHa(guest))
     const obstacle = hasHa && !isOn ? await this.maintenance.obstacle(node) : undefined
     const mode: DrainMode = {
@@ -149,19 +149,19 @@ export class DrainService extends Service {
         steps,
         enables: journal?.maintenance === true || (mode.maintenance && !isOn),
         held: obstacle === undefined || plan.possible ? undefined : heldBy(obstacle, preview, facts, policy),
-        memoryBytes: Math.max(journal?.memoryBytes ?? 0, memoryLoad(there ?? {node}, facts.guests)),
+        memoryBytes: Math.max(journal?.memoryBytes ?? 0, memoryLoad(drainedNode ?? {node}, facts.guests)),
         ...(journal !== undefined && {begunAt: journal.begunAt}),
       }
       return makePlan({
         preview,
         changes: plan.possible && plan.moves.length + plan.shutdowns.length + plan.byHa.length > 0,
-        apply: (applyOptions) => new ResultAsync(this.carryOut(journalled, options.parallel, applyOptions)),
+        apply: (applyOptions) => new ResultAsync(this.execute(journalled, options.parallel, applyOptions)),
       })
     })
   }
 
   /** Carries out the plan. After the first failure, no further steps are started, but running ones are finished. The journal keeps the rest. */
-  private async carryOut(
+  private async execute(
     {begunAt = new Date(this.clock.now()).toISOString(), enables, held, memoryBytes, plan, steps}: JournalledPlan,
     parallel: number,
     waitOptions: WaitOptions,
@@ -211,11 +211,11 @@ export class DrainService extends Service {
       // Guests are shut down before the maintenance mode begins, because HA would move them instead.
       await shutDown()
       if (mayStart()) await act(this.letHaMove(byHa, keeper, waitOptions))
-      if (stopped !== undefined) return err(halted(stopped, keeper.journal))
+      if (stopped !== undefined) return err(stoppedFailure(stopped, keeper.journal))
       // Plan the remaining guests again, because HA may have used up the memory on their target nodes.
       const {whenBlocked, withStopped} = plan
       const rest = await this.plan(node, {parallel, blocked: whenBlocked, withStopped}, waitOptions)
-      if (rest.isErr()) return err(halted(rest.error, keeper.journal))
+      if (rest.isErr()) return err(stoppedFailure(rest.error, keeper.journal))
       return rest.value.apply(waitOptions).map((done) => ({...done, changed: true}))
     }
 
@@ -226,7 +226,9 @@ export class DrainService extends Service {
       mayStart,
     )
     await shutDown()
-    return stopped === undefined ? this.finish(plan, keeper, open.length > 0) : err(halted(stopped, keeper.journal))
+    return stopped === undefined
+      ? this.finish(plan, keeper, open.length > 0)
+      : err(stoppedFailure(stopped, keeper.journal))
   }
 
   /** Enables the maintenance mode, if this is not done yet, and waits until HA has moved these guests. */
@@ -277,10 +279,10 @@ export class DrainService extends Service {
     changed: boolean,
   ): Promise<Result<Drained, Failure>> {
     const {node} = plan
-    const look = await this.watch.settled(new Set(), NO_WAIT)
-    if (look.isErr()) return err(look.error)
+    const resourcesRead = await this.watch.settled(new Set(), NO_WAIT)
+    if (resourcesRead.isErr()) return err(resourcesRead.error)
     const expected = new Set(plan.blocked.map(({vmid}) => vmid))
-    const here = look.value.guests.filter((guest) => guest.node === node && takesMemory(guest))
+    const here = resourcesRead.value.guests.filter((guest) => guest.node === node && takesMemory(guest))
     const shut = new Set(
       (keeper?.journal.steps ?? []).filter(({action}) => action === 'shutdown').map(({vmid}) => vmid),
     )
@@ -301,7 +303,7 @@ export class DrainService extends Service {
     const noted =
       keeper?.change((journal) => ({...journal, phase: 'drained', left: left.map(({vmid}) => vmid)})) ?? ok(undefined)
     const steps = keeper?.journal.steps ?? []
-    const at = new Map(look.value.guests.map((guest) => [guest.vmid, guest.node]))
+    const at = new Map(resourcesRead.value.guests.map((guest) => [guest.vmid, guest.node]))
     return noted.map(() => ({
       node,
       changed,
@@ -357,7 +359,10 @@ function heldBy(
 function blockedFailure({away, blocked, node, shutdowns, whenBlocked}: DrainPlan, held: Held | undefined): Failure {
   const shut = new Set(shutdowns.map(({vmid}) => vmid))
   const stuck = blocked.filter(({running, vmid}) => running && !shut.has(vmid))
-  const ways = [...(whenBlocked === 'fail' ? ['--blocked shutdown (started again on return)'] : []), '--blocked leave']
+  const choices = [
+    ...(whenBlocked === 'fail' ? ['--blocked shutdown (started again on return)'] : []),
+    '--blocked leave',
+  ]
   return failure(
     'refused',
     `${away.length === 0 ? 'nothing was moved' : 'the other guests were not moved'}, because ${counted(stuck.length, 'guest')} cannot leave ${node}: ${blockedText(stuck)}`,
@@ -368,7 +373,7 @@ function blockedFailure({away, blocked, node, shutdowns, whenBlocked}: DrainPlan
               `Let HA move its guests: run this on ${node} as root, then drain it again: ${shellLine(maintenanceCommand(node, true))} (cannot be done from here: ${held.why.message})`,
             ]
           : []),
-        `${stuck.every(({vmid}) => held?.vmids.has(vmid)) ? 'Or' : 'Fix this, or'} choose how to handle them: ${ways.join(', ')}`,
+        `${stuck.every(({vmid}) => held?.vmids.has(vmid)) ? 'Or' : 'Fix this, or'} choose how to handle them: ${choices.join(', ')}`,
       ].join('. '),
       details: {node, blocked: stuck.map(({reason, vmid}) => ({vmid, reason}))},
     },
@@ -381,22 +386,22 @@ function notify({journal}: JournalKeeper, going: readonly MoveStep[], waitOption
   waitOptions.onStep?.({text: `drain of ${journal.node}: ${done} of ${going.length}`, fraction: done / going.length})
 }
 
-function halted(failed: Failure, journal: DrainJournal): Failure {
-  const away = originsOf(journal).length
+function stoppedFailure(failed: Failure, journal: DrainJournal): Failure {
+  const movedAway = originsOf(journal).length
   const moving = journal.steps.filter(({state}) => state === 'begun').length
-  const open = journal.steps.length - away
+  const open = journal.steps.length - movedAway
   const {node} = journal
   const underWay = moving === 0 ? '' : `, ${moving} possibly still moving`
   return {
     ...failed,
-    message: `the drain of ${node} stopped: ${counted(away - moving, 'guest')} moved${underWay}, ${open} not started: ${failed.message}`,
+    message: `the drain of ${node} stopped: ${counted(movedAway - moving, 'guest')} moved${underWay}, ${open} not started: ${failed.message}`,
     hint: [
       ...(failed.hint === undefined ? [] : [failed.hint]),
       `To resume: homelab proxmox node drain ${node}; to move the guests back: homelab proxmox node return ${node}`,
     ].join('. '),
     details: {
       ...failed.details,
-      drain: {node, away, open},
+      drain: {node, away: movedAway, open},
     },
   }
 }

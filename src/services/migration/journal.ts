@@ -27,7 +27,7 @@ export class JournalKeeper {
   }
 
   change(next: (journal: DrainJournal) => DrainJournal): Result<void, Failure> {
-    return this.ours().andThen(() => {
+    return this.checkOwnership().andThen(() => {
       const changed = next(this.current)
       return this.store.write(changed).map(() => {
         this.current = changed
@@ -36,10 +36,10 @@ export class JournalKeeper {
   }
 
   remove(): Result<void, Failure> {
-    return this.ours().andThen(() => this.store.remove())
+    return this.checkOwnership().andThen(() => this.store.remove())
   }
 
-  private ours(): Result<void, Failure> {
+  private checkOwnership(): Result<void, Failure> {
     return this.store.read().andThen((there) =>
       there?.run === this.current.run
         ? ok(undefined)

@@ -90,9 +90,11 @@ export class JournalledMoves extends Service {
    * seconds before its move ends.
    */
   private comingTo(node: string, {guests}: Pick<ClusterResources, 'guests'>): number {
-    const there = new Set(guests.filter((guest) => guest.node === node && takesMemory(guest)).map(({vmid}) => vmid))
+    const listedVmids = new Set(
+      guests.filter((guest) => guest.node === node && takesMemory(guest)).map(({vmid}) => vmid),
+    )
     return [...this.#coming].reduce(
-      (sum, [vmid, {memoryBytes, to}]) => sum + (to === node && !there.has(vmid) ? memoryBytes : 0),
+      (sum, [vmid, {memoryBytes, to}]) => sum + (to === node && !listedVmids.has(vmid) ? memoryBytes : 0),
       0,
     )
   }
@@ -117,8 +119,8 @@ export class JournalledMoves extends Service {
   }
 
   private async find(vmid: number) {
-    const gone = checkDeadline(this.settings.waitOptions, this.clock, 'the preceding guests')
-    if (gone !== undefined) return err(gone)
+    const waitFailure = checkDeadline(this.settings.waitOptions, this.clock, 'the preceding guests')
+    if (waitFailure !== undefined) return err(waitFailure)
     const quorum = await this.watch.quorum()
     return quorum.isErr() ? err(quorum.error) : this.watch.settled(new Set([vmid]), this.settings.waitOptions)
   }

@@ -63,14 +63,14 @@ export class MaintenanceMode extends Service {
     let moving = new Set<number>()
     let changedAt = this.clock.now()
     for (;;) {
-      const look = await this.cluster.resources()
-      if (look.isErr()) return err(look.error)
-      const guests = look.value.guests.filter(({vmid}) => vmids.has(vmid))
+      const resourcesRead = await this.cluster.resources()
+      if (resourcesRead.isErr()) return err(resourcesRead.error)
+      const guests = resourcesRead.value.guests.filter(({vmid}) => vmids.has(vmid))
       const missing = guests.filter(
         (guest) => isMoving(guest) || (takesMemory(guest) && (guest.node === node) === (direction === 'away')),
       )
-      const there = look.value.nodes.find((nodeEntry) => nodeEntry.node === node)
-      const isReady = there !== undefined && inMaintenance(there) === (direction === 'away')
+      const nodeState = resourcesRead.value.nodes.find((nodeEntry) => nodeEntry.node === node)
+      const isReady = nodeState !== undefined && inMaintenance(nodeState) === (direction === 'away')
       if (missing.length === 0 && (isReady || direction === 'away')) return ok(guests)
 
       const now = new Set(missing.filter((guest) => isMoving(guest)).map(({vmid}) => vmid))
@@ -93,16 +93,16 @@ export class MaintenanceMode extends Service {
 
       const what = `HA to move ${missing.length} of ${vmids.size} guests ${direction === 'away' ? 'away from' : 'back to'} ${node}`
       waitOptions.onStep?.({text: `waiting for ${what}`})
-      const gone = checkDeadline(waitOptions, this.clock, what)
-      if (gone !== undefined) return err(gone)
+      const waitFailure = checkDeadline(waitOptions, this.clock, what)
+      if (waitFailure !== undefined) return err(waitFailure)
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
 }
 
 function notMoved(guest: Guest, node: string, direction: 'away' | 'back'): Failure {
-  const way = direction === 'away' ? `away from ${node}` : `back to ${node}`
-  return failure('refused', `HA cannot move ${guestLabel(guest)} ${way}`, {
+  const destination = direction === 'away' ? `away from ${node}` : `back to ${node}`
+  return failure('refused', `HA cannot move ${guestLabel(guest)} ${destination}`, {
     hint: `To see why: homelab proxmox task why ${guest.vmid}; to see what HA does: homelab proxmox ha status`,
     details: {vmid: guest.vmid, node: guest.node, ...(guest.haState !== undefined && {haState: guest.haState})},
   })

@@ -59,7 +59,7 @@ interface MoveCandidate {
   readonly refusal?: Failure
 }
 
-function cannotGo(failed: Failure): Failure {
+function withTargetHint(failed: Failure): Failure {
   return failed.kind === 'node-offline'
     ? {...failed, hint: 'Choose another node, or --to auto for the best one'}
     : failed
@@ -92,7 +92,7 @@ export class MigrateService extends Service {
       .resources()
       .andThen((resources) => {
         const known = checkNode(request.target, guestLabel(guest), resources)
-        if (known.isErr()) return errAsync<FoundGuest, Failure>(cannotGo(known.error))
+        if (known.isErr()) return errAsync<FoundGuest, Failure>(withTargetHint(known.error))
         const now = resources.guests.find(({type, vmid}) => vmid === guest.vmid && type === guest.type)
         return now === undefined
           ? errAsync<FoundGuest, Failure>(failure('not-found', `${guestLabel(guest)} no longer exists`))
@@ -136,8 +136,8 @@ export class MigrateService extends Service {
       if (refusal !== undefined) return err(refusal)
       const to = request.target
       if (guest.node === to) {
-        const there = {...changeOf(guest, stateOf(candidate), false), from: guest.node}
-        return ok(makePlan({preview: {to}, changes: false, apply: () => okAsync(there)}))
+        const unchanged = {...changeOf(guest, stateOf(candidate), false), from: guest.node}
+        return ok(makePlan({preview: {to}, changes: false, apply: () => okAsync(unchanged)}))
       }
 
       return ok(
@@ -182,7 +182,7 @@ export class MigrateService extends Service {
     const arrived =
       sent.value.split(':')[5] === 'hamigrate'
         ? await this.arrival(candidate, target, what, sent.value, waitOptions)
-        : await this.lookFor(guest, target, what)
+        : await this.verifyOnTarget(guest, target, what)
     return arrived.asyncAndThen((now) => this.settled(now, candidate, ended.value, manner))
   }
 
@@ -219,7 +219,7 @@ export class MigrateService extends Service {
   }
 
   /** The guest on its current node, after its task has succeeded. */
-  private async lookFor(guest: Guest, target: string, what: string): Promise<Result<Guest, Failure>> {
+  private async verifyOnTarget(guest: Guest, target: string, what: string): Promise<Result<Guest, Failure>> {
     const found = await whereNow(this.cluster, guest)
     return found.andThen((now) =>
       now.node === target

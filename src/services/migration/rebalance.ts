@@ -78,7 +78,7 @@ export class RebalanceService extends Service {
       makePlan({
         preview,
         changes: !preview.balanced,
-        apply: (options) => new ResultAsync(this.carryOut(preview, parallel, options)),
+        apply: (options) => new ResultAsync(this.execute(preview, parallel, options)),
       }),
     )
   }
@@ -87,7 +87,7 @@ export class RebalanceService extends Service {
    * Checks everything again before each move. Starts nothing more after the first failure, but waits for what is running.
    * @returns the failure; as `partial` if guests have moved, unless the result of a move is unknown
    */
-  private async carryOut(
+  private async execute(
     plan: Rebalance,
     parallel: number,
     waitOptions: WaitOptions,
@@ -125,12 +125,17 @@ export class RebalanceService extends Service {
       },
       () => stopped === undefined,
     )
-    if (stopped !== undefined) return err(halted(stopped.failed, stopped.move, plan.moves, done))
+    if (stopped !== undefined) return err(stoppedFailure(stopped.failed, stopped.move, plan.moves, done))
     return ok({...plan, changed: done.size > 0, moves: plan.moves.filter(({vmid}) => done.has(vmid))})
   }
 }
 
-function halted(failed: Failure, at: PlannedMove, planned: readonly PlannedMove[], done: ReadonlySet<number>): Failure {
+function stoppedFailure(
+  failed: Failure,
+  at: PlannedMove,
+  planned: readonly PlannedMove[],
+  done: ReadonlySet<number>,
+): Failure {
   const moved = planned.filter(({vmid}) => done.has(vmid))
   const partial = moved.length > 0 && !UNSETTLED.has(EXIT_CODES[failed.kind])
   return {

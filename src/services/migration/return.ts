@@ -117,7 +117,7 @@ export class ReturnService extends Service {
         makePlan({
           preview,
           changes: moves.length + starts.length + preview.byHa.length > 0 || maintenance,
-          apply: (options) => new ResultAsync(this.carryOut(preview, journal, policy, parallel, options, back)),
+          apply: (options) => new ResultAsync(this.execute(preview, journal, policy, parallel, options, back)),
         }),
       )
     })
@@ -134,7 +134,7 @@ export class ReturnService extends Service {
    * Carries out the plan. Continues after one guest fails, unless quorum is lost or that guest's state is unknown. The
    * journal keeps the remaining steps.
    */
-  private async carryOut(
+  private async execute(
     plan: HomePlan,
     journal: DrainJournal,
     policy: PlacementPolicy,
@@ -153,7 +153,7 @@ export class ReturnService extends Service {
     if (actsHa) {
       const returned = await this.letHaReturn(plan, keeper, waitOptions)
       const rest = returned.isErr() ? returned : await this.plan(node, parallel, waitOptions, returned.value)
-      return rest.isErr() ? err(halted(rest.error, keeper.journal)) : rest.value.apply(waitOptions)
+      return rest.isErr() ? err(stoppedFailure(rest.error, keeper.journal)) : rest.value.apply(waitOptions)
     }
 
     const moved: (GuestRef & {from: string})[] = [...back]
@@ -164,7 +164,7 @@ export class ReturnService extends Service {
       const done = await work
       if (done.isOk()) return true
       failed.push({...guestRef(guest), error: done.error})
-      if (endsAll(done.error)) stopped ??= done.error
+      if (stopsReturn(done.error)) stopped ??= done.error
       return false
     }
 
@@ -202,7 +202,7 @@ export class ReturnService extends Service {
       ({guest}) => act(guest, start(guest)),
       mayStart,
     )
-    if (stopped !== undefined) return err(halted(stopped, keeper.journal))
+    if (stopped !== undefined) return err(stoppedFailure(stopped, keeper.journal))
     const result = resultOf(plan, moved, started, failed)
     return result.complete ? keeper.remove().map(() => result) : ok(result)
   }
@@ -253,7 +253,7 @@ export class ReturnService extends Service {
  * True for failures that stop the entire return: lost quorum, an unknown outcome, or a failure that is not about a
  * single guest.
  */
-function endsAll(failed: Failure): boolean {
+function stopsReturn(failed: Failure): boolean {
   return failed.kind === 'no-quorum' || exitCodeOf(failed) !== EXIT_CODES.refused
 }
 
@@ -298,7 +298,7 @@ function elsewhere(move: PlannedMove, node: string): Failure {
   })
 }
 
-function halted(failed: Failure, {node, steps}: DrainJournal): Failure {
+function stoppedFailure(failed: Failure, {node, steps}: DrainJournal): Failure {
   const resume = `To resume: homelab proxmox node return ${node}`
   return {
     ...failed,

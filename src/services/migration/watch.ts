@@ -20,7 +20,7 @@ const BUSY: ReadonlySet<string> = new Set([
   'vzstart',
 ])
 /** Client-side failures. They say nothing about the guest, so the guest is not checked after them. */
-const OWN: ReadonlySet<Failure['kind']> = new Set([
+const CLIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'authentication',
   'certificate-changed',
   'certificate-untrusted',
@@ -70,24 +70,24 @@ export class DrainWatch extends Service {
   /** Waits until none of these guests is being moved, started or shut down; returns the state of the cluster. */
   async settled(vmids: ReadonlySet<number>, waitOptions: WaitOptions): Promise<Result<ClusterResources, Failure>> {
     for (;;) {
-      const look = await this.cluster.resources()
-      if (look.isErr()) return err(look.error)
+      const resourcesRead = await this.cluster.resources()
+      if (resourcesRead.isErr()) return err(resourcesRead.error)
       const tasks = vmids.size === 0 ? ok([]) : await this.taskList.recent()
       if (tasks.isErr()) return err(tasks.error)
       // The tasks of a dead node stay in the list as running.
-      const online = new Set(look.value.nodes.filter(({status}) => status === 'online').map(({node}) => node))
+      const online = new Set(resourcesRead.value.nodes.filter(({status}) => status === 'online').map(({node}) => node))
       const task = tasks.value.find(
         ({id, node, state, type}) => state === 'running' && online.has(node) && BUSY.has(type) && vmids.has(Number(id)),
       )
-      const moving = look.value.guests.find(
+      const moving = resourcesRead.value.guests.find(
         (guest) => vmids.has(guest.vmid) && (isMoving(guest) || Number(task?.id) === guest.vmid),
       )
-      if (moving === undefined) return ok(look.value)
+      if (moving === undefined) return ok(resourcesRead.value)
       if (!online.has(moving.node)) return err(lost(moving, `its node ${moving.node} is offline`))
       const what = `${guestLabel(moving)}, which is already being moved, started or shut down`
       waitOptions.onStep?.({text: `waiting for ${what}`})
-      const gone = checkDeadline(waitOptions, this.clock, what, task?.upid)
-      if (gone !== undefined) return err(gone)
+      const waitFailure = checkDeadline(waitOptions, this.clock, what, task?.upid)
+      if (waitFailure !== undefined) return err(waitFailure)
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
@@ -97,7 +97,7 @@ export class DrainWatch extends Service {
    * @param ran whether it should be running
    */
   async judge(failed: Failure, who: GuestRef, ran: boolean): Promise<Judgement> {
-    if (OWN.has(failed.kind)) return {failure: failed}
+    if (CLIENT_FAILURES.has(failed.kind)) return {failure: failed}
     const quorum = await this.quorum()
     const found = await this.cluster.resources()
     if (quorum.isErr() && quorum.error.kind === 'no-quorum') {

@@ -40,11 +40,11 @@ export class NodeInfoService extends Service {
   private readonly tasks = this.pve.service(TaskService)
 
   details(node: string): ResultAsync<NodeDetails, Failure> {
-    return this.up(node).andThen(() => this.nodes.details(node))
+    return this.requireOnline(node).andThen(() => this.nodes.details(node))
   }
 
   services(node: string): ResultAsync<NodeService[], Failure> {
-    return this.up(node).andThen(() => this.info.services(node))
+    return this.requireOnline(node).andThen(() => this.info.services(node))
   }
 
   servicesDown(node: string): ResultAsync<NodeService[], Failure> {
@@ -57,23 +57,23 @@ export class NodeInfoService extends Service {
   syslog(node: string, filter: Omit<SyslogFilter, 'start'>): ResultAsync<string[], Failure> {
     const {limit, service, since, until} = filter
     const isFiltered = since !== undefined || until !== undefined || service !== undefined
-    return this.up(node).andThen(() =>
+    return this.requireOnline(node).andThen(() =>
       isFiltered ? this.info.syslog(node, {...filter, start: 0}) : this.info.lastLog(node, limit),
     )
   }
 
   /** @param refresh check for updates first */
   updates(node: string, refresh: boolean, waitOptions: WaitOptions): ResultAsync<NodeUpdate[], Failure> {
-    return this.up(node)
+    return this.requireOnline(node)
       .andThen((): ResultAsync<unknown, Failure> =>
-        refresh ? this.lookForUpdates(node, waitOptions) : okAsync(undefined),
+        refresh ? this.checkForUpdates(node, waitOptions) : okAsync(undefined),
       )
       .andThen(() => this.info.updates(node))
       .map((updates) => [...updates].sort((a, b) => naturalOrder(a.package, b.package)))
   }
 
   certificates(node: string): ResultAsync<NodeCertificate[], Failure> {
-    return this.up(node)
+    return this.requireOnline(node)
       .andThen(() => this.info.certificates(node))
       .map((certificates) =>
         certificates.map((certificate) => ({
@@ -88,12 +88,12 @@ export class NodeInfoService extends Service {
   }
 
   subscription(node: string): ResultAsync<Subscription, Failure> {
-    return this.up(node).andThen(() => this.info.subscription(node))
+    return this.requireOnline(node).andThen(() => this.info.subscription(node))
   }
 
   /** The time of a node, and its offset from this machine's clock. */
   time(node: string): ResultAsync<NodeTime, Failure> {
-    return this.up(node).andThen(() => this.measuredTime(node))
+    return this.requireOnline(node).andThen(() => this.measuredTime(node))
   }
 
   /** Reads the time of several online nodes at the same time. */
@@ -107,7 +107,7 @@ export class NodeInfoService extends Service {
   }
 
   stats(node: string, span?: HistorySpan): ResultAsync<NodeStats, Failure> {
-    return this.up(node)
+    return this.requireOnline(node)
       .andThen(() => this.nodes.details(node))
       .andThen((details) =>
         span === undefined
@@ -143,13 +143,13 @@ export class NodeInfoService extends Service {
       .map((reported) => ({...reported, clockOffsetSeconds: clockOffset(reported.time, requested, this.clock.now())}))
   }
 
-  private lookForUpdates(node: string, waitOptions: WaitOptions): ResultAsync<TaskReport, Failure> {
+  private checkForUpdates(node: string, waitOptions: WaitOptions): ResultAsync<TaskReport, Failure> {
     return this.info
       .refreshUpdates(node)
       .andThen((upid) => this.tasks.waitOk(upid, `the update check on ${node}`, waitOptions))
   }
 
-  private up(node: string): ResultAsync<void, Failure> {
+  private requireOnline(node: string): ResultAsync<void, Failure> {
     return this.select([node]).map(() => undefined)
   }
 }

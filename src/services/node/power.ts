@@ -29,7 +29,7 @@ export interface NodePowerChange extends NodePowerPreview, TaskResult {
 
 const POLL_MS = 2000
 /** Failures that are normal while a node restarts. */
-const PASSING: ReadonlySet<Failure['kind']> = new Set([
+const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'node-offline',
   'outcome-unknown',
   'protocol-error',
@@ -95,12 +95,12 @@ export class NodePowerService extends Service {
     }
 
     if (force) return ok(true)
-    const look = await this.cluster.current({nodes: [node]})
-    if (look.isErr()) return err(look.error)
+    const resourcesRead = await this.cluster.current({nodes: [node]})
+    if (resourcesRead.isErr()) return err(resourcesRead.error)
     const journal = this.journals(node).read()
     if (journal.isErr()) return err(journal.error)
     const here = await this.running(
-      look.value.guests.filter((guest) => guest.node === node && takesMemory(guest)),
+      resourcesRead.value.guests.filter((guest) => guest.node === node && takesMemory(guest)),
       journal.value,
     )
     if (here.length > 0) {
@@ -171,15 +171,21 @@ export class NodePowerService extends Service {
     waitOptions.onStep?.({text: `waiting for ${what}`})
     let wasOff = !before.value.online
     const stopped = (): Failure | undefined => {
-      const gone = checkDeadline(waitOptions, this.clock, what)
-      return gone && {...gone, details: {node}, hint: 'The request was sent. To check: homelab proxmox node list'}
+      const waitFailure = checkDeadline(waitOptions, this.clock, what)
+      return (
+        waitFailure && {
+          ...waitFailure,
+          details: {node},
+          hint: 'The request was sent. To check: homelab proxmox node list',
+        }
+      )
     }
 
     for (;;) {
       const seen = await this.stateOf(node)
       if (seen.isErr() && waitOptions.signal?.aborted === true) return err(stopped() ?? seen.error)
       const elapsed = this.clock.now() - sentAt
-      if (seen.isErr() && !PASSING.has(seen.error.kind)) return err(seen.error)
+      if (seen.isErr() && !TRANSIENT_FAILURES.has(seen.error.kind)) return err(seen.error)
       // A single server does not respond at all while it is off.
       const online = seen.isOk() && seen.value.online
       const uptime = seen.isOk() ? seen.value.uptimeSeconds : undefined
@@ -194,8 +200,8 @@ export class NodePowerService extends Service {
             (verb === 'wake' || isNewBoot(uptime, elapsed, wasOff, before.value.uptimeSeconds))
       if (done) return ok({node, verb, state: goal, changed: true, seconds: Math.round(elapsed / 1000)})
       wasOff ||= !online
-      const gone = stopped()
-      if (gone !== undefined) return err(gone)
+      const waitFailure = stopped()
+      if (waitFailure !== undefined) return err(waitFailure)
       await this.clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
@@ -206,8 +212,8 @@ export class NodePowerService extends Service {
     const {members} = status.value
     const member = members.find((nodeEntry) => nodeEntry.node === node)
     if (member === undefined) return err(nodeNotFound(node, members))
-    const look = await this.cluster.resources('node')
-    return look.map(({nodes}) => {
+    const resourcesRead = await this.cluster.resources('node')
+    return resourcesRead.map(({nodes}) => {
       const own = nodes.find((nodeEntry) => nodeEntry.node === node)
       return {
         member: member.online,

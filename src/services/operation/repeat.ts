@@ -7,9 +7,9 @@ import {isLockTimeout, isVmidTaken} from '../../repositories/failure.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
 
-const LOOKS = 3
+const LOST_TASK_POLLS = 3
 /** Allowed clock skew between nodes. A task that started more than this before our request is not ours. */
-const CLOCKS_APART_MS = 5000
+const MAX_CLOCK_SKEW_MS = 5000
 
 /** How to recognize the task that a request starts. */
 export interface ExpectedTask {
@@ -69,11 +69,11 @@ export async function findLostTask(
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   const tasks = pve.repository(TaskRepository)
-  for (let look = 0; look < LOOKS; look++) {
-    await pve.clock.sleep(500 * 2 ** look, signal)
+  for (let attempt = 0; attempt < LOST_TASK_POLLS; attempt++) {
+    await pve.clock.sleep(500 * 2 ** attempt, signal)
     const listed = await tasks.list(node, {
       ...defined({type, vmid}),
-      since: {agoMs: pve.clock.now() - sinceMs + CLOCKS_APART_MS},
+      since: {agoMs: pve.clock.now() - sinceMs + MAX_CLOCK_SKEW_MS},
     })
     for (const task of listed.unwrapOr([])) {
       const upid = parseUpid(task.upid)

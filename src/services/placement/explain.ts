@@ -107,7 +107,7 @@ export class PlacementService extends Service {
             const others = withoutNode(explainGuest(facts, guest, policyFor(guest)), guest.node)
             const place = chooseNode(others, undefined, guestLabel(guest), resources)
               .map(({candidate}): BetterPlace => ({node: candidate.node, reason: placementReason(others)}))
-              .mapErr((failed) => nowhereElse(failed, guest, facts.nodes.length))
+              .mapErr((failed) => noOtherNode(failed, guest, facts.nodes.length))
             places.set(vmid, place)
             if (place.isOk()) facts = withArrival(facts, guest, place.value.node)
           }
@@ -138,7 +138,7 @@ function withArrival(facts: PlacementFacts, guest: PlacementGuest, to: string): 
   }
 }
 
-function nowhereElse(failed: Failure, guest: PlacementGuest, nodes: number): Failure {
+function noOtherNode(failed: Failure, guest: PlacementGuest, nodes: number): Failure {
   const hint = `To see why: homelab proxmox placement explain ${guest.vmid}`
   const message =
     nodes < 2

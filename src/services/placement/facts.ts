@@ -81,7 +81,7 @@ export class PlacementFactsService extends Service {
         compareReleases(release, '9.0') >= 0
           ? this.ha
               .rules()
-              .map((rules): HaFacts => ({rules, members: looksAfter(known)}))
+              .map((rules): HaFacts => ({rules, members: managedResources(known)}))
               .orElse((failed) => (hasHaGroups(failed) ? this.groupFacts(known) : errAsync(failed)))
           : this.groupFacts(known),
       )
@@ -103,7 +103,7 @@ export class PlacementFactsService extends Service {
       ),
     )
     return ResultAsync.fromSafePromise(Promise.all(reads)).andThen((done) => {
-      const broken = done.find((result) => result.isErr() && !isUntold(result.error))
+      const broken = done.find((result) => result.isErr() && !isMissingFact(result.error))
       return broken?.isErr() === true
         ? errAsync<Map<number, Record<string, unknown>>, Failure>(broken.error)
         : okAsync(new Map(done.flatMap((result) => (result.isOk() ? [result.value] : []))))
@@ -142,7 +142,7 @@ function withTied(chosen: readonly Guest[], {guests}: ClusterResources, rules: H
 }
 
 /** True for failures that only leave a fact unknown, and do not stop the placement. */
-function isUntold({kind}: Failure): boolean {
+function isMissingFact({kind}: Failure): boolean {
   return kind === 'permission' || kind === 'not-found' || kind === 'unreachable' || kind === 'node-offline'
 }
 
@@ -155,7 +155,7 @@ function needsOf(
   return guestNeeds(guests.find((guest) => guest.vmid === vmid)?.type ?? 'qemu', config, live)
 }
 
-function looksAfter(members: readonly HaMember[]): Map<number, HaResource> {
+function managedResources(members: readonly HaMember[]): Map<number, HaResource> {
   return new Map(members.filter(({state}) => state !== 'ignored').map(({failback, vmid}) => [vmid, {failback}]))
 }
 

@@ -83,9 +83,9 @@ export class ReachCheck extends Service {
   async lack(node: string, {bridges, devices, obstacle, snippets = []}: ReachNeeds): Promise<string | undefined> {
     if (obstacle !== undefined) return obstacle
     if (bridges.length > 0) {
-      const there = (await this.bridgesOf(node)).unwrapOr<string[]>([])
-      const missing = there.length === 0 ? undefined : bridges.find((bridge) => !there.includes(bridge))
-      if (missing !== undefined) return `no bridge ${missing}, only ${[...there].sort().join(', ')}`
+      const nodeBridges = (await this.bridgesOf(node)).unwrapOr<string[]>([])
+      const missing = nodeBridges.length === 0 ? undefined : bridges.find((bridge) => !nodeBridges.includes(bridge))
+      if (missing !== undefined) return `no bridge ${missing}, only ${[...nodeBridges].sort().join(', ')}`
     }
 
     for (const device of devices) {

@@ -32,7 +32,7 @@ const SHELL = '/bin/sh'
 const FIRST_POLL_MS = 40
 const MAX_POLL_MS = 2000
 /** How long to retry while the agent is busy or cannot be reached. */
-const SILENCE_MS = 30_000
+const UNRESPONSIVE_MS = 30_000
 const SILENT: ReadonlySet<unknown> = new Set(['agent-fell-silent', 'agent-not-answering', 'lost', 'not-connected'])
 
 /** Sends commands to the guest agents of VMs. */
@@ -91,7 +91,7 @@ export class AgentService extends Service {
           ? new ResultAsync(this.explain(vm, request.command[0], failed, waitOptions))
           : errAsync(failed),
       )
-      .mapErr((failed) => (failed.details?.reason === 'agent-fell-silent' ? perhapsStarted(failed) : failed))
+      .mapErr((failed) => (failed.details?.reason === 'agent-fell-silent' ? withUnknownOutcome(failed) : failed))
       .andThen((pid) => new ResultAsync(this.end(vm, pid, waitOptions)))
   }
 
@@ -111,8 +111,8 @@ export class AgentService extends Service {
     waitOptions: WaitOptions,
   ): Promise<Result<never, Failure>> {
     if (program === SHELL) return err(failed)
-    const look = await this.exec(vm, {command: [SHELL, '-c', 'command -v "$0" > /dev/null', program]}, waitOptions)
-    return err(look.isOk() && look.value.exitCode !== 0 ? noSuchProgram(vm, program) : failed)
+    const lookup = await this.exec(vm, {command: [SHELL, '-c', 'command -v "$0" > /dev/null', program]}, waitOptions)
+    return err(lookup.isOk() && lookup.value.exitCode !== 0 ? noSuchProgram(vm, program) : failed)
   }
 
   private async end(vm: Guest, pid: number, waitOptions: WaitOptions): Promise<Result<CommandEnd, Failure>> {
@@ -120,8 +120,8 @@ export class AgentService extends Service {
     for (let attempt = 0; ; attempt++) {
       const delay = waitOptions.pollIntervalMs ?? Math.min(MAX_POLL_MS, FIRST_POLL_MS * 1.5 ** attempt)
       await this.clock.sleep(delay, waitOptions.signal)
-      const gone = checkDeadline(waitOptions, this.clock, `process ${pid} in ${guestLabel(vm)}`)
-      if (gone !== undefined) return err(goesOn(gone, vm, pid))
+      const waitFailure = checkDeadline(waitOptions, this.clock, `process ${pid} in ${guestLabel(vm)}`)
+      if (waitFailure !== undefined) return err(goesOn(waitFailure, vm, pid))
       const state = await this.on(vm, (now) => this.agent.state(now, pid))
       reportAnswer(waitOptions, `${vm.vmid}:${pid}`, state)
       if (state.isOk()) {
@@ -130,8 +130,8 @@ export class AgentService extends Service {
         if (exited) return ok({pid, ...rest})
       } else if (state.error.kind === 'interrupted' || waitOptions.signal?.aborted === true) {
         return err(goesOn(failure('interrupted', `interrupted while waiting for process ${pid}`), vm, pid))
-      } else if (!SILENT.has(state.error.details?.reason) || this.clock.now() - heard > SILENCE_MS) {
-        return err(lostSight(state.error, vm, pid))
+      } else if (!SILENT.has(state.error.details?.reason) || this.clock.now() - heard > UNRESPONSIVE_MS) {
+        return err(unknownResult(state.error, vm, pid))
       }
     }
   }
@@ -157,7 +157,7 @@ function tooMuchInput(): Failure {
   })
 }
 
-function perhapsStarted(failed: Failure): Failure {
+function withUnknownOutcome(failed: Failure): Failure {
   return {...failed, kind: 'outcome-unknown', message: `${failed.message}. The command may be running`}
 }
 
@@ -171,7 +171,7 @@ function goesOn(gone: Failure, vm: Guest, pid: number): Failure {
   }
 }
 
-function lostSight(failed: Failure, vm: Guest, pid: number): Failure {
+function unknownResult(failed: Failure, vm: Guest, pid: number): Failure {
   return failure(
     'outcome-unknown',
     `process ${pid} was started in ${guestLabel(vm)}, but its result is unknown: ${failed.message}`,

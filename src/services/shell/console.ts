@@ -85,10 +85,10 @@ export class ConsoleService extends Service {
 
   /** Connects the terminal to a console, until one of them ends. */
   visit(waiting: WaitingConsole, streams: ConsoleStreams, request: ConsoleRequest): ResultAsync<ConsoleEnd, Failure> {
-    return new ResultAsync(this.stay(waiting, streams, request))
+    return new ResultAsync(this.runSession(waiting, streams, request))
   }
 
-  private async stay(
+  private async runSession(
     waiting: WaitingConsole,
     streams: ConsoleStreams,
     request: ConsoleRequest,
@@ -106,12 +106,12 @@ export class ConsoleService extends Service {
 
     const joined = await this.consoles.join(waiting, {onOutput, signal: request.signal})
     if (joined.isErr()) return err(joined.error)
-    if (joined.value === undefined) return err(await this.turnedDown(waiting))
+    if (joined.value === undefined) return err(await this.loginRejected(waiting))
     const terminal = joined.value
     const end = streams.begin()
     begun()
     try {
-      const how = await this.together(terminal, streams, request, () => shownAt)
+      const how = await this.forwardInput(terminal, streams, request, () => shownAt)
       if (how === 'interrupted') return fail('interrupted', `left ${waiting.what}`)
       if (how === 'detached' || how === 'input-ended') return ok(how)
       return await this.explainEnd(waiting, how)
@@ -122,7 +122,7 @@ export class ConsoleService extends Service {
   }
 
   /** Forwards input and size changes to the console until the session ends. */
-  private async together(
+  private async forwardInput(
     terminal: Terminal,
     streams: ConsoleStreams,
     {escape, lingerMs, signal}: ConsoleRequest,
@@ -183,7 +183,7 @@ export class ConsoleService extends Service {
     })
     const read = readUpid(upid)
     if (how === 'lost' || read.isErr()) return err(lost)
-    const look = async (): Promise<Result<ConsoleEnd, Failure> | undefined> => {
+    const poll = async (): Promise<Result<ConsoleEnd, Failure> | undefined> => {
       const status = await this.taskList.status(read.value)
       if (status.isErr()) return err(lost)
       if (status.value.running) return undefined
@@ -192,10 +192,10 @@ export class ConsoleService extends Service {
       return fail('task-failed', `${what} was ended: ${exitStatus}`, {...seeLog(upid), upid})
     }
     const deadline = this.clock.now() + TASK_END_MS
-    return until(look, {clock: this.clock, deadline, late: () => err(lost), pauseMs: TASK_POLL_MS})
+    return until(poll, {clock: this.clock, deadline, late: () => err(lost), pauseMs: TASK_POLL_MS})
   }
 
-  private async turnedDown({upid, user, webUrl, what}: WaitingConsole): Promise<Failure> {
+  private async loginRejected({upid, user, webUrl, what}: WaitingConsole): Promise<Failure> {
     const log = await readUpid(upid).asyncAndThen((read) => this.taskList.log(read))
     const lines = log.unwrapOr([])
     const message = `${what} rejected the login`

@@ -153,11 +153,14 @@ export class SnapshotCreateService extends Service {
       return noSnapshots(guest, config, rules.unwrapOr(new Map()))
     }
 
-    return ram ? this.memoryRoom(guest, config) : undefined
+    return ram ? this.checkMemorySpace(guest, config) : undefined
   }
 
   /** The failure if there is not enough space for the memory. Storages that the login may not see are left to the server's own checks. */
-  private async memoryRoom(guest: Guest, config: Readonly<Record<string, unknown>>): Promise<Failure | undefined> {
+  private async checkMemorySpace(
+    guest: Guest,
+    config: Readonly<Record<string, unknown>>,
+  ): Promise<Failure | undefined> {
     const states = (await this.storages.list(guest.node)).unwrapOr([])
     if (states.length === 0) return undefined
     const storage = memoryStorage(config, states)
@@ -182,15 +185,15 @@ export class SnapshotCreateService extends Service {
 }
 
 function nameTaken(guest: Guest, {snapshots}: SnapshotSet, name: string): Failure | undefined {
-  const there = snapshots.find((snapshot) => snapshot.name === name)
-  if (there === undefined) return undefined
+  const existing = snapshots.find((snapshot) => snapshot.name === name)
+  if (existing === undefined) return undefined
   return failure('already-exists', `${guestLabel(guest)} already has a snapshot "${name}"`, {
     hint: `Choose another name, or delete it: homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)}`,
     details: {
       reason: 'snapshot-exists',
       vmid: guest.vmid,
       snapshot: name,
-      ...(there.createdAt !== undefined && {createdAt: there.createdAt}),
+      ...(existing.createdAt !== undefined && {createdAt: existing.createdAt}),
     },
   })
 }

@@ -129,7 +129,7 @@ export class SnapshotDeleteService extends Service {
     const tasks: TaskReport[] = []
     for (const {name} of remove) {
       const done = await this.deleteOne(guest, name, force, waitOptions)
-      if (done.isErr()) return err(deleted.length === 0 ? done.error : afterSome(done.error, deleted))
+      if (done.isErr()) return err(deleted.length === 0 ? done.error : withDeletedNames(done.error, deleted))
       deleted.push(name)
       if (done.value !== undefined) tasks.push(done.value)
     }
@@ -181,7 +181,7 @@ function has({snapshots}: SnapshotSet, name: string): boolean {
   return snapshots.some((snapshot) => snapshot.name === name)
 }
 
-function afterSome(failed: Failure, deleted: readonly string[]): Failure {
+function withDeletedNames(failed: Failure, deleted: readonly string[]): Failure {
   return {
     ...failed,
     message: `${failed.message} (already deleted: ${deleted.join(', ')})`,

@@ -26,7 +26,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
 const POLL_MS = 500
 /** How many times to check whether the server starts the guest, before we start it ourselves. */
-const QUIET_LOOKS = 4
+const POLLS_BEFORE_START = 4
 
 export interface RollbackPreview {
   readonly snapshot: string
@@ -145,16 +145,21 @@ export class SnapshotRollbackService extends Service {
     if (read.isErr()) return read.error
     const disks = disksInSnapshot(guest.type, read.value)
     const seen = states.unwrapOr([])
-    const away = disks.find(({storage}) =>
+    const unavailableDisk = disks.find(({storage}) =>
       seen.some((storageState) => storageState.storage === storage && !(storageState.enabled && storageState.active)),
     )
-    if (away !== undefined) {
+    if (unavailableDisk !== undefined) {
       return failure(
         'refused',
-        `${guestLabel(guest)} cannot be rolled back to ${target.name}: the storage of ${away.key}, "${away.storage}", is not available on node ${guest.node}`,
+        `${guestLabel(guest)} cannot be rolled back to ${target.name}: the storage of ${unavailableDisk.key}, "${unavailableDisk.storage}", is not available on node ${guest.node}`,
         {
           hint: 'To list the storages: homelab proxmox storage list',
-          details: {reason: 'storage-not-on-node', vmid: guest.vmid, node: guest.node, storage: away.storage},
+          details: {
+            reason: 'storage-not-on-node',
+            vmid: guest.vmid,
+            node: guest.node,
+            storage: unavailableDisk.storage,
+          },
         },
       )
     }
@@ -218,10 +223,10 @@ export class SnapshotRollbackService extends Service {
         quiet = 0
       }
 
-      const gone = checkDeadline(waitOptions, timing, what)
-      if (gone !== undefined) return err(gone)
+      const waitFailure = checkDeadline(waitOptions, timing, what)
+      if (waitFailure !== undefined) return err(waitFailure)
       if (now.isErr()) quiet = 0
-      else if (!run || quiet >= QUIET_LOOKS) {
+      else if (!run || quiet >= POLLS_BEFORE_START) {
         const changed = await power.power(
           run ? 'start' : 'stop',
           {...guest, status: status as Guest['status']},

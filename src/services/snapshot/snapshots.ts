@@ -29,7 +29,7 @@ export interface SnapshotDetails {
 /**
  * Keys that describe the snapshot itself, not the guest's configuration. They always differ, so comparisons skip them.
  */
-const OF_THE_MOMENT = new Set([
+const SNAPSHOT_METADATA_KEYS = new Set([
   'description',
   'lock',
   'parent',
@@ -90,7 +90,7 @@ export class SnapshotService extends Service {
 
   private comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
     return this.config(guest, name).map((values) =>
-      Object.fromEntries(Object.entries(values).filter(([key]) => !OF_THE_MOMENT.has(key))),
+      Object.fromEntries(Object.entries(values).filter(([key]) => !SNAPSHOT_METADATA_KEYS.has(key))),
     )
   }
 

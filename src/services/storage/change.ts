@@ -270,9 +270,9 @@ function possibleChange(
   // Leave the validation of unknown storage types to the server.
   if (known === undefined) return ok(values)
   const options = [...known.changeable, 'bwlimit', 'content', 'nodes'].sort()
-  const able = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]
+  const suitable = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]
   for (const option of [...Object.keys(values), ...remove]) {
-    if (!able.includes(option) || (option === 'shared' && known.shared !== 'as-defined')) {
+    if (!suitable.includes(option) || (option === 'shared' && known.shared !== 'as-defined')) {
       return fail('usage', `cannot change "${option}" of a storage of type ${type}`, {
         hint: `${didYouMean(option, options)}Options that can change: ${options.join(', ')}`,
         details: {field: option, type},

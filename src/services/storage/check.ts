@@ -155,7 +155,7 @@ function alternatives(
   node: string,
   all: readonly NodeStorage[] = [],
 ): string {
-  const able = states
+  const suitable = states
     .filter(
       (storageState) =>
         storageState.enabled &&
@@ -169,9 +169,9 @@ function alternatives(
       available: true,
       ...(freeBytes !== undefined && {totalBytes: freeBytes, usedBytes: 0}),
     }))
-  return able.length === 0
+  return suitable.length === 0
     ? `Node ${node} has no suitable storage`
-    : `Suitable storages on ${node}: ${able.map((storageState) => describeStorage(storageState, all)).join(', ')}`
+    : `Suitable storages on ${node}: ${suitable.map((storageState) => describeStorage(storageState, all)).join(', ')}`
 }
 
 function unknownVolume(node: string, volume: string, volumes: readonly Volume[]): Failure {

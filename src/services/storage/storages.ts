@@ -152,7 +152,7 @@ export class StorageService extends Service {
             hint: `To enable it: homelab proxmox storage enable ${shellWord(name)}`,
             details: {storage: name},
           })
-        if (places.length === 0) return errAsync(nowhere(definition, resources, filter.node))
+        if (places.length === 0) return errAsync(noNodeToList(definition, resources, filter.node))
         return ResultAsync.fromSafePromise(this.volumesAt(places, filter, bounds)).andThen((done) => {
           const failed = done.flatMap((result) => (result.ok ? [] : [result.error]))
           if (failed.length === done.length && failed[0] !== undefined) return errAsync(failed[0])
@@ -233,11 +233,11 @@ export function placesOf(
   return definitions
     .filter(({enabled}) => enabled)
     .flatMap(({nodes: limits, shared, storage}) => {
-      const able = nodesOf({nodes: limits ?? online}, online).filter(
+      const suitable = nodesOf({nodes: limits ?? online}, online).filter(
         (node) => online.includes(node) && (only === undefined || node === only),
       )
-      const first = able.find((node) => available.has(`${node} ${storage}`)) ?? able[0]
-      const chosen = shared ? (first === undefined ? [] : [first]) : able
+      const first = suitable.find((node) => available.has(`${node} ${storage}`)) ?? suitable[0]
+      const chosen = shared ? (first === undefined ? [] : [first]) : suitable
       return chosen.map((node) => ({storage, node, shared}))
     })
 }
@@ -303,12 +303,12 @@ function rowOf(
   {content, enabled, shared, storage, type}: StorageDefinition,
   rows: readonly NodeStorageRow[],
 ): StorageRow {
-  const there = rows.filter(({status}) => status === 'available')
+  const availableRows = rows.filter(({status}) => status === 'available')
   const status = !enabled
     ? 'disabled'
-    : there.length === 0
+    : availableRows.length === 0
       ? 'unknown'
-      : there.length < rows.length
+      : availableRows.length < rows.length
         ? 'partly'
         : 'available'
   return {
@@ -319,7 +319,7 @@ function rowOf(
     enabled,
     nodes: rows.map(({node}) => node),
     status,
-    ...figures(shared ? there[0] : sumOf(rows)),
+    ...figures(shared ? availableRows[0] : sumOf(rows)),
   }
 }
 
@@ -354,18 +354,18 @@ export function definitionOf(name: string, all: readonly StorageDefinition[]): R
   return found === undefined ? err(unknownStorage(name, all) as Failure) : ok(found)
 }
 
-function nowhere(definition: StorageDefinition, {nodes}: ClusterResources, node: string | undefined): Failure {
+function noNodeToList(definition: StorageDefinition, {nodes}: ClusterResources, node: string | undefined): Failure {
   const {storage} = definition
   const members = nodes.map((nodeEntry) => nodeEntry.node)
-  const there = nodesOf(definition, members)
+  const storageNodes = nodesOf(definition, members)
   if (node !== undefined && !members.includes(node)) return nodeNotFound(node, nodes)
-  return node === undefined || there.includes(node)
-    ? failure('node-offline', `cannot list storage "${storage}": ${node ?? there.join(', ')} is offline`, {
+  return node === undefined || storageNodes.includes(node)
+    ? failure('node-offline', `cannot list storage "${storage}": ${node ?? storageNodes.join(', ')} is offline`, {
         hint: 'To see which nodes are online: homelab proxmox cluster status',
-        details: {storage, nodes: there},
+        details: {storage, nodes: storageNodes},
       })
-    : failure('refused', `storage "${storage}" is not available on node ${node}, only on ${there.join(', ')}`, {
-        hint: `Choose one of them: --node ${there[0] ?? 'NODE'}`,
-        details: {storage, node, nodes: there},
+    : failure('refused', `storage "${storage}" is not available on node ${node}, only on ${storageNodes.join(', ')}`, {
+        hint: `Choose one of them: --node ${storageNodes[0] ?? 'NODE'}`,
+        details: {storage, node, nodes: storageNodes},
       })
 }

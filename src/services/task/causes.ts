@@ -14,7 +14,7 @@ const LOG_LINES_ON_FAILURE = 10
  * Generic reasons that only point to another cause. The first two are still reported if nothing more specific is found.
  */
 const VAGUE: ReadonlySet<string> = new Set(['program-failed', 'qemu-start-failed'])
-const SAYS_NOTHING: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
+const GENERIC_REASONS: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
 
 /** The current state of the guest of a task. */
 export type AffectedGuest = Pick<Guest, 'lock' | 'name' | 'node' | 'status' | 'type' | 'vmid'>
@@ -31,10 +31,10 @@ export function taskFailure(
 ): Failure {
   const {exitStatus, durationSeconds, upid} = report
   const exit = meaningOfTaskExit(said)
-  const inLog = SAYS_NOTHING.has(exit.details.reason)
+  const inLog = GENERIC_REASONS.has(exit.details.reason)
     ? linesThatMatter(log, true)
         .map(({text}) => meaningOfTaskExit(text))
-        .find(({details}) => !SAYS_NOTHING.has(details.reason))
+        .find(({details}) => !GENERIC_REASONS.has(details.reason))
     : undefined
   const {details, hint, kind} = inLog ?? exit
   const {node = '', type: taskType = ''} = parseUpid(upid) ?? {}
@@ -92,14 +92,14 @@ export function causesOf(
   const vmidIn = (meaning: Meaning): number | undefined =>
     typeof meaning.details['vmid'] === 'number' ? meaning.details['vmid'] : undefined
   const exit = task.state === 'failed' ? meaningOfTaskExit(task.exitStatus ?? '') : undefined
-  if (exit !== undefined && !SAYS_NOTHING.has(exit.details.reason)) add(exit, id ?? vmidIn(exit))
+  if (exit !== undefined && !GENERIC_REASONS.has(exit.details.reason)) add(exit, id ?? vmidIn(exit))
   const vague: (() => void)[] = []
   for (const {line, level, text} of lines) {
     if (level === 'info' || text.startsWith('TASK ERROR: ')) continue
     const meaning = meaningOf(text)
     if (meaning === undefined) continue
     const notify = (): void => add(meaning, guestOfLine(text) ?? vmidIn(meaning) ?? id, line)
-    if (SAYS_NOTHING.has(meaning.details.reason)) vague.push(notify)
+    if (GENERIC_REASONS.has(meaning.details.reason)) vague.push(notify)
     else notify()
   }
 

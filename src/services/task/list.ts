@@ -74,8 +74,8 @@ export class TaskListService extends Service {
       .find(undefined, guest)
       .map(({vmid}): number | undefined => vmid)
       .orElse((failed) => {
-        const gone = vmidIn(guest)
-        return failed.kind === 'not-found' && gone !== undefined ? okAsync(gone) : errAsync(failed)
+        const numericId = vmidIn(guest)
+        return failed.kind === 'not-found' && numericId !== undefined ? okAsync(numericId) : errAsync(failed)
       })
   }
 

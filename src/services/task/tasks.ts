@@ -15,7 +15,7 @@ import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../opera
 import {Service} from '../service.js'
 
 /** Temporary failures of a status request. They do not mean that the task has failed. */
-const PASSING: ReadonlySet<Failure['kind']> = new Set([
+const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'node-offline',
   'outcome-unknown',
   'protocol-error',
@@ -86,7 +86,7 @@ export class TaskService extends Service {
       const status = await this.taskList.status(upid.value)
       reportAnswer(waitOptions, upidText, status)
       const lines = status.isErr() ? err(status.error) : await this.taskList.log(upid.value, seen)
-      if (lines.isErr() && !PASSING.has(lines.error.kind)) {
+      if (lines.isErr() && !TRANSIENT_FAILURES.has(lines.error.kind)) {
         yield err(lines.error)
         return
       }
@@ -99,9 +99,9 @@ export class TaskService extends Service {
 
       if (status.isOk() && !status.value.running) return
       await this.clock.sleep(waitOptions.pollIntervalMs ?? pollDelay(attempt), waitOptions.signal)
-      const gone = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)
-      if (gone !== undefined) {
-        yield err(gone)
+      const waitFailure = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)
+      if (waitFailure !== undefined) {
+        yield err(waitFailure)
         return
       }
     }
@@ -159,11 +159,11 @@ export class TaskService extends Service {
     for (let attempt = 0; ; attempt++) {
       const left = Math.max(0, waitOptions.deadline - this.clock.now())
       await this.clock.sleep(Math.min(waitOptions.pollIntervalMs ?? pollDelay(attempt), left), waitOptions.signal)
-      const gone = checkDeadline(waitOptions, this.clock, what, upidText)
-      if (gone?.kind === 'interrupted') return err(gone)
+      const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
+      if (waitFailure?.kind === 'interrupted') return err(waitFailure)
       const status = await this.taskList.status(upid)
       reportAnswer(waitOptions, upidText, status)
-      if (status.isErr() && !PASSING.has(status.error.kind)) return err({...status.error, upid: upidText})
+      if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) return err({...status.error, upid: upidText})
       const lost = await onPoll?.(status.isErr())
       if (lost !== undefined || (status.isOk() && !status.value.running)) waitOptions.onTask?.(undefined)
       if (lost !== undefined) return err(lost)
@@ -176,7 +176,7 @@ export class TaskService extends Service {
         return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
       }
 
-      if (gone !== undefined) return err(gone)
+      if (waitFailure !== undefined) return err(waitFailure)
       const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
       if (waitOptions.onStep === undefined && !isLogDue) continue
       const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])

@@ -116,7 +116,7 @@ export class TemplateRefreshService extends Service {
     signal?: AbortSignal,
   ): ResultAsync<RefreshPlan, Failure> {
     return read
-      .asyncAndThen((built) => new ResultAsync(this.judge(built, request, signal)))
+      .asyncAndThen((built) => new ResultAsync(this.checkOutdated(built, request, signal)))
       .andThen((judged): ResultAsync<RefreshPlan, Failure> => {
         const facts = factsOf(judged)
         if (judged.reason === undefined) {
@@ -190,7 +190,7 @@ export class TemplateRefreshService extends Service {
     }
   }
 
-  private async judge(
+  private async checkOutdated(
     built: BuiltHere,
     {catalogue, olderThanMs}: TemplateRefreshRequest,
     signal: AbortSignal | undefined,

@@ -44,7 +44,7 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
     ),
   )
   return placed.map((nodes) => {
-    const spots: BuildTarget[] = []
+    const targets: BuildTarget[] = []
     const done = new Set<string>()
     for (const {isShared: shared, node, storage} of nodes) {
       if (done.has(node)) continue
@@ -53,11 +53,11 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
         : [node]
       for (const nodeName of same) done.add(nodeName)
       // Some of the nodes may have no storage for the image.
-      const able = same.find((nodeName) => importStorage(nodeName, resources.storages, imageStorage).isOk())
-      spots.push({node: able ?? node, serves: servedBy(able ?? node, storage, resources)})
+      const suitable = same.find((nodeName) => importStorage(nodeName, resources.storages, imageStorage).isOk())
+      targets.push({node: suitable ?? node, serves: servedBy(suitable ?? node, storage, resources)})
     }
 
-    return spots
+    return targets
   })
 }
 

@@ -57,11 +57,11 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     }
 
     const refusals = yield* settingRefusals(change, preview.node, yield* initialSettings(preview, context), context)
-    const making = preview.steps.filter((step) => !/^(?:add|grow|put|set) /.test(step)).join(', ')
+    const creationSteps = preview.steps.filter((step) => !/^(?:add|grow|put|set) /.test(step)).join(', ')
     return ok({
       refusals,
       warnings: [...(preview.warnings ?? []), ...warnings],
-      notes: [`on ${preview.node}: ${making}`, ...(preview.notes ?? [])],
+      notes: [`on ${preview.node}: ${creationSteps}`, ...(preview.notes ?? [])],
     })
   })
 }

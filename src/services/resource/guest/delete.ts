@@ -54,8 +54,8 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
         : jobNames.map((job) => `its VMID stays in ${job}`)),
     ]
     const disks = volumes.length === 0 ? '' : ` with ${volumes.join(', ')}`
-    const rescue = backup === undefined ? 'no backup was found' : `its newest backup is ${backup.volume}`
-    return ok({destructive: true, warnings, irreversible: [`the guest is deleted${disks}; ${rescue}`]})
+    const backupNote = backup === undefined ? 'no backup was found' : `its newest backup is ${backup.volume}`
+    return ok({destructive: true, warnings, irreversible: [`the guest is deleted${disks}; ${backupNote}`]})
   })
 }
 

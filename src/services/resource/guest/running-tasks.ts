@@ -19,7 +19,7 @@ const GUEST_TASKS =
  */
 export async function awaitGuestTasks(pve: Pve, options: WaitOptions): Promise<Result<void, Failure>> {
   const what = 'the tasks of an earlier command'
-  const look = async () => {
+  const poll = async () => {
     const tasks = (await pve.repository(TaskRepository).recent()).unwrapOr([])
     const {login} = await pve.connection.session()
     const running = tasks.filter(
@@ -35,5 +35,5 @@ export async function awaitGuestTasks(pve: Pve, options: WaitOptions): Promise<R
     return undefined
   }
 
-  return until<Result<void, Failure>>(look, patience(options, pve.clock, pollDelay, what))
+  return until<Result<void, Failure>>(poll, patience(options, pve.clock, pollDelay, what))
 }

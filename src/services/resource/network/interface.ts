@@ -87,7 +87,7 @@ class InterfaceResource extends EntryResource {
           .replaceAll(/[^\S\n]+$/gm, '')
           .trim()
       if (key === 'bridge_vids') return splitList(value ?? IMPLICIT[key]).join(' ')
-      return canonical(key, value === undefined ? undefined : spelled(key, value))
+      return canonical(key, value === undefined ? undefined : normalizeValue(key, value))
     })
   }
 
@@ -118,11 +118,11 @@ class InterfaceResource extends EntryResource {
     const isImplicit = (key: string, value: Value) =>
       key.startsWith('method') ? value === 'static' || value === 'manual' : IMPLICIT[key] === value
     const entries = Object.entries(super.settingsOf(row, reader)).filter(([key, value]) => !isImplicit(key, value))
-    return dictionary(Object.fromEntries(entries.map(([key, value]) => [key, spelled(key, value)])))
+    return dictionary(Object.fromEntries(entries.map(([key, value]) => [key, normalizeValue(key, value)])))
   }
 
   protected override requestFor(change: Change, reader: ClusterReader, secrets: Parameters) {
-    const entries = Object.entries(change.settings).map(([key, value]) => [key, spelled(key, value)])
+    const entries = Object.entries(change.settings).map(([key, value]) => [key, normalizeValue(key, value)])
     const settings = dictionary(Object.fromEntries(entries) as Settings)
     return super.requestFor({...change, settings}, reader, secrets)
   }
@@ -167,7 +167,7 @@ export function nodeArea(node: string): Area {
  * Normalizes a value. The server sorts the ports and only splits them at spaces. It returns `ovs_options` in the random
  * order of a Perl hash.
  */
-function spelled(key: string, value: Value): Value {
+function normalizeValue(key: string, value: Value): Value {
   if (Array.isArray(value) && key.startsWith('options')) return value.map(hideInRawLine)
   const words = String(value).trim().split(/\s+/)
   if (key === 'ovs_options' && words.every((word) => word.includes('='))) return words.sort().join(' ')

@@ -24,7 +24,7 @@ export interface Installation {
   readonly state: AutopilotState
   readonly health: HealthRecords
   readonly catalog: Catalog
-  /** Creates the sources and destinations. Each `Autopilot` instance has its own. */
+  /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
   readonly drivers: new (autopilot: Autopilot) => Drivers
   /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
   readonly cacheFolder?: string

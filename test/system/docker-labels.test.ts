@@ -140,7 +140,7 @@ describeAsRoot('Docker applications as they were started', () => {
       const read = await succeeded(readProject({path: folder, project}, programs))
       return (await checkRecreatable(read, programs))._unsafeUnwrapErr().message
     }
-    const change = `web would get ${folder}/data instead of ${folder}/other at /data`
+    const change = `web would mount ${folder}/data instead of ${folder}/other at /data`
     expect(await refusal('a')).to.contain(change)
     expect(await refusal('b'))
       .to.contain('web was started with a value for SECRET')

@@ -153,7 +153,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect(exitCode).to.equal(78)
     expect(result.error.message.split('\n')).to.deep.equal([
       'invalid plugin: 2 problems',
-      `${at('plugins.d/signal')}: does not exist (create it, or correct its name)`,
+      `${at('plugins.d/signal')}: does not exist (create the plugin file, or correct the plugin name)`,
       `${at('plugins.d/git-app')}: is writable by other users (chmod go-w ${at('plugins.d/git-app')})`,
     ])
     fs.chmodSync(at('plugins.d/git-app'), 0o755)

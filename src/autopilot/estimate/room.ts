@@ -45,7 +45,7 @@ export function roomOn(storages: readonly NodeStorage[], estimates: readonly Pla
   return [...capacities.values()]
 }
 
-/** Returns `nas` for a shared storage, and `local on pve1` for the storage of one node. */
+/** Returns a storage's display name: `nas` for a shared storage, or `local on pve1` for the storage of one node. */
 export function storageLabel({node, storage}: StorageRoom): string {
   return node === undefined ? storage : `${storage} on ${node}`
 }

@@ -19,7 +19,7 @@ import {measureRatios} from './sample.js'
 export interface ServiceEstimate extends Methods {
   readonly service: string
   readonly type: string
-  /** Current size of the data. */
+  /** Current size of the service's data. */
   readonly sizeBytes: number
   /** Number of backups now, and once retention keeps the maximum number. */
   readonly backups: {readonly now: number; readonly full: number}

@@ -110,7 +110,13 @@ export function uselessKeys(raw: RawBackup = {}): (readonly [path: string, why: 
   const syncJobKeys = (raw.proxmox_backup_server?.sync_jobs ?? []).flatMap((job, at) =>
     Object.keys(job)
       .filter((key) => !SYNC_KEYS.test(key))
-      .map((key) => [`backup.proxmox_backup_server.sync_jobs.${at}.${key}`, 'set it on the backup server'] as const),
+      .map(
+        (key) =>
+          [
+            `backup.proxmox_backup_server.sync_jobs.${at}.${key}`,
+            'set this option on the Proxmox Backup Server',
+          ] as const,
+      ),
   )
   const own = Object.keys(raw).flatMap((key) => {
     const reason =

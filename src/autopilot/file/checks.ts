@@ -27,7 +27,7 @@ export function checkFile(value: unknown): Finding[] {
     .map((key): Finding => ({
       path: ['global', key],
       message: `is also set at the top level`,
-      remedy: `keep one of the two`,
+      remedy: 'keep only one of the two keys',
     }))
   return [
     ...duplicates,
@@ -52,7 +52,7 @@ function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Findin
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
   const message = `cannot be used with hypervisor.${other}`
-  return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep one of the two'}]
+  return [{path: [...at, 'hypervisor_host'], message, remedy: 'keep only one of the two keys'}]
 }
 
 /** Finds guests that two services update. Rolling back one service's update would also roll back the other's. */
@@ -128,7 +128,11 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
     })
   if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
     const remedy = 'use type: lxc, or strategy: script'
-    findings.push({path: [...at, 'update', 'strategy'], message: 'helper-script needs a Proxmox container', remedy})
+    findings.push({
+      path: [...at, 'update', 'strategy'],
+      message: 'the strategy helper-script needs a Proxmox container',
+      remedy,
+    })
   }
 
   if (update['strategy'] === 'compose' && kind !== compose) {
@@ -178,7 +182,11 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
 function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] {
   const findings: Finding[] = ['compose', 'project']
     .filter((key) => key in service)
-    .map((key) => ({path: [...at, key], message: 'cannot be used with container', remedy: 'keep one of the two'}))
+    .map((key) => ({
+      path: [...at, key],
+      message: 'cannot be used with container',
+      remedy: 'keep only one of the two keys',
+    }))
   if (fieldsOf(service['update'])['strategy'] === 'compose') {
     findings.push({
       path: [...at, 'update', 'strategy'],
@@ -260,7 +268,13 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
         (key) => key === name || SECRET_SOURCES.some((source) => key === `${name}_${source}`),
       )
       if (second === undefined) return []
-      return [{path: [...at, second], message: `is a second source for ${name}`, remedy: 'keep one of them'}]
+      return [
+        {
+          path: [...at, second],
+          message: `is a second source for ${name}`,
+          remedy: 'keep only one source for the secret',
+        },
+      ]
     }),
     // Skip plugin options, because a key such as `password` may mean something else to a plugin.
     ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),

@@ -28,7 +28,7 @@ export const esxiHostSchema = z.strictObject({
 
 export type RawEsxiHost = z.infer<typeof esxiHostSchema>
 
-/** The keys of a service that `services/esxi.ts` defines. */
+/** The config keys of a service of type `esxi`, as defined in `services/esxi.ts`. */
 interface RawVm {
   readonly name: string
   readonly type: string

@@ -2,10 +2,10 @@ import type {Document} from 'yaml'
 import {defined} from '../../domain/defined.js'
 import type {RawCommon, RawHypervisor} from './schema.js'
 
-/** The top-level keys of a config file, with the cluster described by `hypervisor` alone. */
+/** The top-level keys of a config file after the shorthand `hypervisor_host` has been merged into `hypervisor`. */
 export type LongForm = Omit<RawCommon, 'hypervisor' | 'hypervisor_host'> & {readonly hypervisor?: RawHypervisor}
 
-/** Expands `hypervisor: proxmox` and `hypervisor_host`. */
+/** Expands the config shorthands `hypervisor: proxmox` and `hypervisor_host` to a full `hypervisor` section. */
 export function withLongForm({hypervisor, hypervisor_host: host, ...others}: RawCommon): LongForm {
   if (hypervisor === undefined && host === undefined) return others
   return {...others, hypervisor: {...(typeof hypervisor === 'object' && hypervisor), ...defined({host})}}

@@ -189,9 +189,12 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     })),
     ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
       message,
-      remedy: 'correct depends_on',
+      remedy: 'correct depends_on in the service',
     })),
-    ...(areAll ? copyProblems(settings) : []).map((message) => ({message, remedy: 'correct backup.copies'})),
+    ...(areAll ? copyProblems(settings) : []).map((message) => ({
+      message,
+      remedy: 'correct the entry in backup.copies',
+    })),
   ]
   const list = [...(main.value.drills === undefined ? ['global'] : []), 'drills']
   const drills = drillProblems(settings, areAll).map((problem) => ({...problem, path: [...list, ...problem.path]}))
@@ -234,7 +237,7 @@ function duplicates(names: readonly string[]): string[] {
 function duplicateNameRemedy(name: string, {guests = []}: AutopilotOptions): string {
   const guest = guests.find(({isGone, service}) => service === name && !isGone)
   return guest === undefined
-    ? 'rename one of them'
+    ? 'rename one of the services'
     : `rename the service in the config file, because ${guestLabel(guest)} already uses that name`
 }
 
@@ -307,7 +310,7 @@ function read(file: string, source: string, {uid}: AppEnvironment): Result<strin
       {
         file,
         message: missing ? 'does not exist' : `cannot be read (${code})`,
-        remedy: missing ? 'to create it: homelab autopilot init' : 'check its permissions',
+        remedy: missing ? 'to create it: homelab autopilot init' : 'check the permissions of the file',
       },
     ])
   }

@@ -53,7 +53,8 @@ function findPlugin(name: string, {approved, file, uid}: Project): Result<string
 
 /** Checks that other users cannot change the plugin. The file may be a link, so both its folder and the target are checked. */
 function pluginFileProblems(file: string, uid: number | undefined): Problem[] {
-  if (!fs.existsSync(file)) return [{file, message: 'does not exist', remedy: 'create it, or correct its name'}]
+  if (!fs.existsSync(file))
+    return [{file, message: 'does not exist', remedy: 'create the plugin file, or correct the plugin name'}]
   const problems = [...guardFolder(path.dirname(file), uid), ...guardFile(file, uid)]
   if (problems.length > 0) return problems.slice(0, 1)
   const isExecutable = (fs.statSync(file).mode & 0o111) !== 0

@@ -153,7 +153,7 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
   const {compose, name, restoreTest} = service
   return (restoreTest?.checks ?? []).flatMap((check) => {
     const reason = isInCluster(service)
-      ? insideCheck(check) === undefined && 'it cannot run inside a guest without a network'
+      ? insideCheck(check) === undefined && 'this check needs a network, which test guests do not have'
       : compose === undefined
         ? 'a restore test of files only compares their contents'
         : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
@@ -192,9 +192,9 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   const unusedLoginKeys = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
   return [
     ...IGNORED_KEYS,
-    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'it requires hypervisor.host'] as const),
+    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key requires hypervisor.host'] as const),
     ...uselessKeys(raw.backup),
-    ...(raw.guests === undefined ? [['except', 'it requires guests: all'] as const] : []),
+    ...(raw.guests === undefined ? [['except', 'this key requires guests: all'] as const] : []),
   ].flatMap(([path, reason]) => {
     const value = path
       .split('.')
@@ -203,7 +203,7 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   })
 }
 
-/** The update settings that only some strategies use, with these strategies. */
+/** Lists each strategy-specific `update` key with the update strategies that use it. */
 const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['command', ['script']],
   ['check', ['script', 'helper-script']],

@@ -13,7 +13,10 @@ export interface UpgradeRules {
   readonly withLocalDisks: boolean
 }
 
-/** The phase of an upgrade. It is recorded before it begins, so after an interruption it may be partly or completely done. */
+/**
+ * The phase of a node upgrade. A phase is recorded before it begins, so after an interruption it may be partly or fully
+ * done.
+ */
 export type UpgradePhase = 'check' | 'drain' | 'install' | 'installed' | 'restart' | 'return'
 
 export interface UpgradeProgress {

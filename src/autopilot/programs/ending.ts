@@ -81,7 +81,7 @@ function kill(pid: number): void {
     // eslint-disable-next-line no-restricted-globals -- a child can only kill itself
     process.kill(pid, 'SIGKILL')
   } catch {
-    // The process has already ended.
+    // Ignore the error: the process has already exited.
   }
 }
 
@@ -91,7 +91,7 @@ function processesWith(mark: string): number[] {
     try {
       return pid > 0 && fs.readFileSync(`/proc/${pid}/environ`, 'latin1').split('\0').includes(mark)
     } catch {
-      // The process has ended, or belongs to another user.
+      // Skip a process that has exited or belongs to another user, because its environment cannot be read.
       return false
     }
   })

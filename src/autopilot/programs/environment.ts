@@ -7,7 +7,10 @@ const PASSED =
   /^(?:PATH|HOME|USER|LOGNAME|SHELL|TERM|LANG|LANGUAGE|LC_\w+|TZ|TMPDIR|SSH_AUTH_SOCK|SSH_AGENT_PID|XDG_\w+|DBUS_SESSION_BUS_ADDRESS|DOCKER_\w+|COMPOSE_\w+|LIBVIRT_\w+|PYTHON\w*|NODE_EXTRA_CA_CERTS|APT_CONFIG|DPKG_\w+|(?:https?|no|all)_proxy)$/i
 /** Matches the environment variables with cloud storage credentials that restic reads. */
 const STORAGES = /^(?:AWS|AZURE|B2|GOOGLE|OS|RCLONE|RESTIC|ST)_/
-/** The variables that log in to each kind of repository (https://restic.readthedocs.io/en/stable/075_scripting.html). */
+/**
+ * The environment variables that hold credentials for each restic backend
+ * (https://restic.readthedocs.io/en/stable/075_scripting.html).
+ */
 const LOGINS = dictionary<RegExp>({
   azure: /^AZURE_/,
   b2: /^B2_/,

@@ -16,7 +16,7 @@ import {AgentService} from '../../services/shell/agent.js'
 
 /** The settings needed to run programs in guests. */
 export interface GuestAccess {
-  /** SSH settings of the nodes, through which programs run in containers. */
+  /** SSH settings for the nodes. Programs in containers are run over SSH to their node. */
   readonly ssh: SshSettings | undefined
   readonly programs: Programs
   readonly waitOptions: () => WaitOptions
@@ -92,7 +92,10 @@ export class GuestPrograms extends Service {
   }
 }
 
-/** True if a guest agent has answered, but runs no shell: guest-exec is disabled on Rocky Linux, and Windows and Talos have no `sh`. */
+/**
+ * True if the guest agent responded but cannot run a shell: guest-exec is disabled on Rocky Linux, and Windows and
+ * Talos have no `sh`.
+ */
 export function isShellRefused({details, message}: Failure): boolean {
   const reasons: readonly unknown[] = ['agent-command-disabled', 'no-such-program', 'program-not-executable']
   return reasons.includes(details?.['reason']) || /Failed to execute (?:child process|helper program)/.test(message)

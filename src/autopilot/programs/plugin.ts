@@ -17,7 +17,7 @@ export interface Plugin {
   /** Options from the config file, which are passed to the plugin unchanged. May contain secrets. */
   readonly options: Readonly<Record<string, unknown>>
   readonly timeoutMs: number
-  /** Returns the path of the program. Fails if another user could have changed it. */
+  /** Returns the path of the plugin's executable. Fails if it is missing, or if another user could have changed it. */
   find(): Result<string, Failure>
 }
 
@@ -35,7 +35,7 @@ export interface PluginRequest {
     | 'update'
     | 'updates'
   readonly service?: {readonly name: string}
-  /** Folder for the files of a backup. */
+  /** The folder that the plugin writes backup files to, or restores them from. */
   readonly directory?: string
   readonly message?: object
 }
@@ -79,7 +79,7 @@ export type AnswerWith<Keys extends z.core.$ZodShape> = z.infer<z.ZodMiniObject<
 
 export interface PluginCall<Keys extends z.core.$ZodShape> {
   readonly request: {readonly action: string}
-  /** The keys that the response may have, besides `error`. */
+  /** The keys that the plugin's JSON response may have, besides `error`. */
   readonly keys: Keys
   /** Returns the bytes transferred so far. If set, the plugin times out only when this count stops growing. */
   readonly movedBytes?: () => number

@@ -67,7 +67,7 @@ export interface Ended {
   readonly code?: number
   /** The end of the program's stderr, without trailing line breaks. */
   readonly stderr: string
-  /** The first line that `Program.cause` matches. */
+  /** The first stderr line that matches the `Program.cause` pattern. */
   readonly cause?: string | undefined
   readonly notFound: boolean
   /** True if the program was killed because of its time limit. */
@@ -140,7 +140,7 @@ export class Programs {
     private readonly environment: Readonly<Record<string, string | undefined>>,
     private readonly signal?: AbortSignal,
     private readonly isLimited = false,
-    /** The `program_timeout`, for programs that have no time limit from `within`. */
+    /** The default time limit for programs (`program_timeout`), used unless `within` sets another. */
     private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
     /** The time limit from `within`, which is also enforced on remote hosts. */
     private readonly limitMs?: number,

@@ -4,7 +4,7 @@ import type {Chunks} from './streams.js'
 
 /** One pass over data, such as an upload or the read-back that follows it. */
 export interface Pass {
-  /** Replaces the action of the transfer during this pass, e.g. `verifying`. */
+  /** The action to display during this pass, such as `verifying`, instead of the transfer's own. */
   readonly action?: string | undefined
   readonly totalBytes?: number | undefined
   /** Set if the byte counts are estimated from another count, such as a number of files. */
@@ -49,7 +49,7 @@ export class Transfer {
   /** The action to display while no data moves, such as `loading databases`. */
   phase: string | undefined
 
-  /** Runs `work`. All meters that it starts, however deep, belong to this transfer. */
+  /** Runs `work` as this transfer, so that every progress meter started inside it reports here. */
   async run<T>(work: () => PromiseLike<T>): Promise<T> {
     Transfer.#running++
     try {
@@ -91,7 +91,7 @@ export function startMeter(description: Pass = {}, transfer = currentTransfer())
   }
 }
 
-/** Passes a stream on unchanged, and reports its bytes as one pass. */
+/** Passes a stream through unchanged, and reports its bytes as transfer progress. */
 export function metered(chunks: Chunks, description: Pass = {}): Chunks {
   const transfer = currentTransfer()
   return (async function* () {

@@ -51,8 +51,9 @@ export class RcloneRemotes {
   readonly #remotes = new Map<string, Map<string, string>>()
 
   /**
+   * Finds the rclone remotes of a repository.
    * @param repository `rclone:NAME:PATH`
-   * @param config the text of rclone's config file
+   * @param config the contents of rclone's config file
    */
   constructor(
     repository: string,

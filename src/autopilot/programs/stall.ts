@@ -34,7 +34,7 @@ export interface Usage {
 export class StallWatch {
   isStalled = false
   #checks = 0
-  /** The check at which the program last made progress. */
+  /** The number of the stall check at which the program last made progress, and its resource usage then. */
   #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
   readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
 

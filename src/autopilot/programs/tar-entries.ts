@@ -66,7 +66,7 @@ export class ByteReader {
     for (let left = length; left > 0;) {
       if (this.#chunk.length === 0) {
         const next = await this.#source.next()
-        if (next.done === true) throw new Error('the end of a file is missing')
+        if (next.done === true) throw new Error('a file in the archive is truncated')
         this.#chunk = next.value
       }
 
@@ -151,7 +151,8 @@ async function readExtents(reader: ByteReader, size: number): Promise<Extent[]> 
 
 function integer(value: number | string): number {
   const number = Number(value)
-  if (!Number.isSafeInteger(number) || number < 0) throw new Error('the archive has an invalid number')
+  if (!Number.isSafeInteger(number) || number < 0)
+    throw new Error('a tar header in the archive contains an invalid number')
   return number
 }
 

@@ -37,10 +37,10 @@ export function toText(bytes: ByteString): string {
 
 export interface TarHeader {
   readonly name: string
-  /** `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
+  /** The entry type: `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
   readonly type: string
   readonly link: string
-  /** Seconds since 1970, with fractions. */
+  /** The entry's modification time in seconds since 1970, with fractions. */
   readonly modifiedAt: number
   /** The size of the contents in the archive. */
   readonly storedBytes: number
@@ -64,9 +64,9 @@ export type TarPiece =
  * header, and it creates a stream for each entry, which dominates the cost of small files.
  */
 export class TarSplitter {
-  /** Why the data is not a tar archive. */
+  /** Why the stream is not a valid tar archive. Undefined while no error was found. */
   defect: string | undefined
-  /** The start of a header, which is held back until it is complete. */
+  /** The bytes of an incomplete tar header, buffered until the rest arrives. */
   pending: Buffer = NO_BYTES
   readonly #globalRecords = new Map<string, string>()
   #globalBytes = 0

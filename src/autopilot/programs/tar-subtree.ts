@@ -5,7 +5,7 @@ import {absoluteName} from './tar.js'
 
 /** One file or directory in a backup, with everything below it. */
 export interface Subtree {
-  /** Absolute path in the backup. */
+  /** Absolute path of the subtree's root in the backup. */
   readonly path: string
   /** Hard links in the subtree whose contents are stored under a name outside of it. One link per stored name is enough. */
   readonly outsideLinks?: readonly {readonly stored: string; readonly link: string}[]

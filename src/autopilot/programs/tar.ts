@@ -145,7 +145,7 @@ export function relative(path: string): string {
   return `.${path === '/' ? '/' : path}`
 }
 
-/** Converts a name in an archive to the form of `ArchivedFile.path`. */
+/** Converts a name in a tar archive to an absolute path without a trailing slash. */
 export function absoluteName(name: string): string {
   return name.replace(/^(?:\.?\/|\.$)?/, '/').replace(/(?<=[^/])\/+$/, '')
 }
@@ -157,7 +157,7 @@ export interface ArchivedFile {
    * `/srv/app`. `..` is not resolved, so consumers must check for it.
    */
   readonly path: string
-  /** `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
+  /** The file type: `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
   readonly type: string
   readonly sizeBytes?: number | undefined
   /** Modification time in whole seconds since 1970. */
@@ -215,7 +215,7 @@ export class TarListing {
   }
 }
 
-/** Computes the checksum of one entry. */
+/** Computes the checksum of one tar entry. */
 class EntryReader {
   readonly #hash = createHash('sha256')
   readonly #isFile: boolean

@@ -101,7 +101,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     return targets.isErr() ? err(targets.error) : ok(await this.carryOut(run, targets.value, options))
   }
 
-  /** Returns the recorded result for a failure. `resume` repeats steps whose result is `unknown`. */
+  /** Returns the outcome to record for a failed step. `resume` repeats steps whose outcome is `unknown`. */
   protected outcomeOf({kind}: Failure): Outcome {
     return outcomeOf(kind)
   }
@@ -177,7 +177,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       const outage = missed[0] && outageOf(missed[0])
       if (outage !== undefined) {
         const remedy = isScheduled
-          ? 'They are retried automatically.'
+          ? 'The autopilot retries them automatically.'
           : `To retry them: homelab autopilot resume ${run}`
         const effect = `Missed ${this.kind}s: ${names.join(', ')}. ${remedy}`
         this.autopilot.part(Outbox).queue(outage.event, outage.name, outage.text, {effect})

@@ -21,7 +21,7 @@ const SAMPLES_PER_WRITE = 5
 const OBSOLETE_MS = 120_000
 
 interface Sample {
-  /** ms since 1970 */
+  /** When the sample was taken, in ms since 1970. */
   readonly at: number
   readonly bytes: number
 }

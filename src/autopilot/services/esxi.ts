@@ -29,7 +29,7 @@ export const esxi: ServiceKind = {
       'ESXi datastore for restored VMs and for the VMs of restore tests. Default: the original datastore of each disk.',
     ),
   },
-  withoutFiles: 'add a second service of type generic',
+  withoutFiles: 'to back up files, add a second service of type generic',
   read: ({esxi: vm}: Pick<ServiceSettings, 'esxi'>) => (vm === undefined ? {} : {esxi: vm}),
   missing({update}) {
     // Require `update.host`, because the update would otherwise be installed on this machine instead of the VM.

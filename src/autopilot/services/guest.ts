@@ -20,12 +20,9 @@ export const vm: ServiceKind = {
       text,
       'Proxmox storage for the backups of this guest. Default: the storage that the `backup` section selects.',
     ),
-    node: optional(
-      text,
-      'This config key is accepted but ignored. The autopilot finds out by itself which node a guest is on.',
-    ),
+    node: optional(text, 'This config key is accepted but ignored. The autopilot detects which node a guest is on.'),
   },
-  withoutFiles: 'add a second service of type generic',
+  withoutFiles: 'to back up files, add a second service of type generic',
   read: ({storage, vmid}: Pick<ServiceSettings, 'storage' | 'vmid'>) => defined({storage, vmid}),
   ...fromHypervisor(proxmoxGuest),
 }

@@ -35,7 +35,7 @@ export const libvirt: ServiceKind = {
     post,
     pre,
   },
-  withoutFiles: 'add a second service of type generic',
+  withoutFiles: 'to back up files, add a second service of type generic',
   read: ({backup_paths: folders, domain, name}) => ({
     domain: String(domain ?? name),
     paths: [],

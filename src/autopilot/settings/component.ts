@@ -21,7 +21,7 @@ export interface Component {
   /** The lines of a guest's configuration that only root@pam may restore. Set on the guest's first disk. */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
-  /** Set for a dump that the `pre` hook writes. */
+  /** The history of a dump file that the `pre` hook writes. Absent for other components. */
   readonly dump?: DumpRecord
   /** Why the component is not in the backup. */
   readonly leftOut?: string

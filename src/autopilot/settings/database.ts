@@ -60,6 +60,6 @@ export interface DatabasePlan {
   /** Why the running database cannot be backed up consistently. `remedy` says how to fix that. */
   readonly problem?: string
   readonly remedy?: string
-  /** Set if the setting `consistency` would solve the problem. */
+  /** Set if pausing or stopping the service (the `consistency` setting) would make the database's backup consistent. */
   readonly needsConsistency?: true
 }

@@ -50,7 +50,7 @@ export function drillProblems(
   return drills.flatMap(({name, steps}, index) => [
     ...(drills.findIndex((drill) => drill.name === name) === index
       ? []
-      : [{path: [index, 'name'], message: 'is already used by another drill', remedy: 'rename one of them'}]),
+      : [{path: [index, 'name'], message: 'is already used by another drill', remedy: 'rename one of the drills'}]),
     ...steps.flatMap((step, at) =>
       (typeof step === 'string' ? [] : step.restore)
         .filter((service) => !stored.has(service) && (areAll || services.some((other) => other.name === service)))
@@ -81,7 +81,7 @@ export interface DrillRow {
   readonly step: string
   readonly outcome: 'failed' | 'ok' | 'open'
   readonly seconds?: number
-  /** Seconds that each phase took. */
+  /** Duration of each phase of the drill step, in seconds. */
   readonly phases?: Readonly<Record<string, number>>
   /** The note that the user entered for the step, or the error if the step failed. */
   readonly finding?: string

@@ -186,10 +186,10 @@ export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<stri
 
 /** A recurring period in which failed health checks send no alerts. */
 export interface MaintenanceWindow {
-  /** Start of the period, as a cron line or a calendar event of Proxmox VE. */
+  /** Start of the maintenance window, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
   readonly durationMs: number
-  /** Names of the affected services; absent for all. */
+  /** Names of the services that the maintenance window covers. Absent for all services. */
   readonly services?: readonly string[]
 }
 

@@ -12,7 +12,7 @@ export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 't
 export interface KnownGuest extends SelectedGuest {
   /** Name of the service. It stays the same when the guest is renamed, because its backups are stored under this name. */
   readonly service: string
-  /** The service in the config file that covered this guest at the last refresh. It is used instead of `service`. */
+  /** Name of the listed service that covered this guest at the last refresh. It takes precedence over `service`. */
   readonly listedAs?: string
   /**
    * An ID that identifies the guest across renames. Empty if the guest has none, and absent if it has not been read

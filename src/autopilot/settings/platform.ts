@@ -1,6 +1,6 @@
 /** A bind mount or a volume of a container. */
 export interface MountedPath {
-  /** `bind`, `volume` or `tmpfs`. */
+  /** The mount type: `bind`, `volume` or `tmpfs`. */
   readonly type: string
   readonly source: string
   readonly destination: string

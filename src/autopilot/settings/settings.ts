@@ -278,10 +278,13 @@ export interface AutopilotSettings {
   readonly hasSystemFiles?: boolean
   /** The recovery bundle, with the daily export of the cluster. It is stored like a service, but is not among `services`, and has no status of its own. */
   readonly clusterExport?: ServiceSettings
-  /** Services with `enabled: false`. */
+  /** The services that the config file disables with `enabled: false`. */
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
   readonly drills: readonly Drill[]
-  /** Each operation is allowed for all guests, for none, or for the named services. Read it with `deployAllows`. */
+  /**
+   * The permissions of a deployed autopilot. Each operation is allowed for all guests, none, or the named services; see
+   * `deployAllows`.
+   */
   readonly deploy?: Readonly<Partial<Record<DeployOption, boolean | readonly string[] | undefined>>> & {
     readonly ssh_from?: readonly string[] | undefined
     readonly storage_passwords?: boolean | undefined

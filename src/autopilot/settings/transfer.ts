@@ -2,7 +2,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
 
 export interface TransferLabel {
-  /** The service, or `service@destination` for a copy. */
+  /** Display name of the transfer: the service, or `service@destination` for a copy. */
   readonly name: string
   /** What the transfer is doing, such as `backing up`. */
   readonly action: string
@@ -14,7 +14,7 @@ export interface TransferLabel {
 export interface TransferStatus extends Pick<TransferLabel, 'action' | 'name'> {
   readonly bytes?: number
   readonly totalBytes?: number
-  /** True if the total, and so the remaining time, is an estimate. */
+  /** True if the transfer's total size, and therefore its remaining time, is an estimate. */
   readonly isEstimate?: boolean
   readonly bytesPerSecond?: number
   readonly remainingSeconds?: number

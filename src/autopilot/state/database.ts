@@ -234,7 +234,7 @@ export class Database {
       try {
         return inTransaction(this.connection.sqlite, work)
       } catch (error) {
-        // The cache may contain rows that were rolled back.
+        // Clear the query cache, because it may contain rows that were rolled back.
         this.#cache.clear()
         throw error
       } finally {

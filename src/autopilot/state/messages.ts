@@ -47,7 +47,7 @@ export interface Subject {
   readonly turns: readonly Turn[]
 }
 
-/** True if the last problem of a subject has ended. */
+/** True if the latest problem of an alert subject has been resolved. */
 export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
   const last = turns.at(-1)
   return last === undefined || kindOfEvent(last.event).isEnd === true

@@ -4,7 +4,10 @@ export class QueryCache {
   readonly #results = new Map<string, Map<string, unknown>>()
   #dataVersion: number | undefined
 
-  /** @param dataVersion SQLite's `data_version`, which changes when another connection commits */
+  /**
+   * Returns the cached result of a query, or calls `read` and caches that.
+   * @param dataVersion SQLite's `data_version`, which changes when another connection commits
+   */
   get<T>(dataVersion: number, tables: readonly string[], query: string, read: () => T): T {
     if (dataVersion !== this.#dataVersion) this.clear()
     this.#dataVersion = dataVersion

@@ -91,7 +91,7 @@ export class AutopilotState {
     return this.database.isTemporary
   }
 
-  /** Why the state is in memory; undefined while the database file is used. */
+  /** Why the state has fallen back to memory. Undefined while the database file is in use. */
   get outage(): string | undefined {
     return this.database.outage
   }

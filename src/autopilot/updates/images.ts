@@ -189,7 +189,7 @@ export class ImageUpdates implements Updater {
         const isStable = before === undefined || before === this.#starts
         const texts =
           problems.length === 0 && !isStable
-            ? ['containers restarted between two health checks']
+            ? ['containers were restarted between health checks']
             : problems.map(({text}) => text)
         return texts.length === 0 ? ok(undefined) : err(failure('check-failed', texts.join(', ')))
       }

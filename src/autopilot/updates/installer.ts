@@ -80,7 +80,7 @@ export class ProgramInstaller implements Installer {
   constructor(
     private readonly execute: Execute,
     private readonly update: Installed,
-    /** Name of the service. Several may be updated at the same time on one host. */
+    /** Name of the service, which keeps update jobs apart when several run on one host. */
     private readonly service: string,
     private readonly clock: Clock,
     private readonly signal: AbortSignal | undefined,

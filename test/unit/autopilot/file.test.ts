@@ -54,7 +54,7 @@ describe('the autopilot file', () => {
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
-      '1:10 global.backup: is also set at the top level (keep one of the two)',
+      '1:10 global.backup: is also set at the top level (keep only one of the two keys)',
     ])
   })
 
@@ -80,7 +80,7 @@ describe('the autopilot file', () => {
     expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
     expect(settings.warnings).to.deep.equal([
       'the dns check in restore_testing of a has no effect: a restore test of files only compares their contents',
-      'the dns check in restore_testing of b has no effect: it cannot run inside a guest without a network',
+      'the dns check in restore_testing of b has no effect: this check needs a network, which test guests do not have',
     ])
   })
 
@@ -146,7 +146,7 @@ describe('the autopilot file', () => {
 
   it('names the wrong key in both forms of hypervisor', async () => {
     expect(await problems('hypervisor: {context: lab}\nhypervisor_host: pve1')).to.deep.equal([
-      '2:1 hypervisor_host: cannot be used with hypervisor.context (keep one of the two)',
+      '2:1 hypervisor_host: cannot be used with hypervisor.context (keep only one of the two keys)',
     ])
     expect(await problems('hypervisor: {host: [a], hots: b}')).to.deep.equal([
       '1:14 hypervisor.host: is not a text (write a text)',
@@ -169,8 +169,8 @@ services:
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',
       '3:18 notifications[0].ur: is not a known key (did you mean url?)',
-      '4:71 notifications[1].smtp_password_file: is a second source for smtp_password (keep one of them)',
-      '6:25 services[0].backup_paths: cannot be used with type: vm (add a second service of type generic)',
+      '4:71 notifications[1].smtp_password_file: is a second source for smtp_password (keep only one source for the secret)',
+      '6:25 services[0].backup_paths: cannot be used with type: vm (to back up files, add a second service of type generic)',
       '7:5 services[1].backup_paths: is missing (list the folders to back up)',
     ])
   })
@@ -205,7 +205,7 @@ services:
       - restore: [one, two, none]`
     const services = {'one.yaml': 'name: one\ntype: vm', 'two.yaml': 'name: two\ntype: vm\nbackup: false'}
     const found = [
-      '4:5 drills[1].name: is already used by another drill (rename one of them)',
+      '4:5 drills[1].name: is already used by another drill (rename one of the drills)',
       ...['two', 'none'].map(
         (name) =>
           `7:9 drills[1].steps[1]: ${name} is not a service with backups (correct the service name, or enable backups for the service)`,
@@ -243,7 +243,7 @@ services:
       '2:5 services[0].compose: is missing (add the folder of the Compose project, e.g. /srv/paperless, or container: NAME)',
       '2:29 services[0].backup_paths: cannot be used with type: docker (add a second service of type generic; bind mounts and volumes are backed up automatically)',
       '3:25 services[1].compose: cannot be used with type: vm (remove it, or use type: docker)',
-      '3:42 services[1].pre: cannot be used with type: vm (add a second service of type generic)',
+      '3:42 services[1].pre: cannot be used with type: vm (to back up files, add a second service of type generic)',
       '3:64 services[1].update.strategy: compose needs a Compose project (use type: docker with the folder of the Compose project)',
     ])
     const {monitoring, services} = (
@@ -257,7 +257,7 @@ services:
   it('rejects the settings of Compose projects for a container from docker run', async () => {
     const text = 'services: [{name: a, type: docker, container: a, project: a, update: {strategy: compose}}]'
     expect(await problems(text)).to.deep.equal([
-      '1:50 services[0].project: cannot be used with container (keep one of the two)',
+      '1:50 services[0].project: cannot be used with container (keep only one of the two keys)',
       '1:71 services[0].update.strategy: compose cannot update a container that was started with docker run (move the container to a Compose project, or use strategy: unraid or script)',
     ])
   })
@@ -343,7 +343,7 @@ services:
   - {name: nas, type: libvirt, exclude: [a], update: {strategy: apt}}
   - {name: wiki, type: generic, backup: false, domain: nas}`),
     ).to.deep.equal([
-      '2:32 services[0].exclude: cannot be used with type: libvirt (add a second service of type generic)',
+      '2:32 services[0].exclude: cannot be used with type: libvirt (to back up files, add a second service of type generic)',
       '2:46 services[0].update.host: is missing (add the SSH address of the VM, e.g. root@nas)',
       '3:48 services[1].domain: cannot be used with type: generic (remove it, or use type: libvirt)',
     ])

@@ -68,7 +68,7 @@ W: Target Packages (main/binary-amd64/Packages) is configured multiple times in 
 
   it('apt, without any source', () => {
     const said = (lists: string) => `== lists\n${lists}Reading package lists...\n== end 0\n== updates\n== end 0`
-    expect(read('apt', said(''))).to.deep.equal(['package sources out of reach (none is enabled)'])
+    expect(read('apt', said(''))).to.deep.equal(['package sources out of reach (no package source is enabled)'])
     expect(read('apt', said('Hit:1 http://deb.example.org/debian trixie InRelease\n'))).to.deep.equal([])
   })
 

@@ -41,7 +41,7 @@ export interface ComposeInvocation {
   readonly envFiles: readonly string[]
   /** The enabled profiles, each passed as `--profile`. */
   readonly profiles: readonly string[]
-  /** The folder that relative bind mounts start from, if it is not `folder`. Portainer stacks have one. */
+  /** The base folder for relative bind mounts, if it differs from the project folder, as for Portainer stacks. */
   readonly mountFolder?: string | undefined
 }
 
@@ -58,11 +58,11 @@ export interface ComposeLocation {
 export interface Mount {
   /** The mount type: `bind`, `volume` or `tmpfs`. */
   readonly type: string
-  /** Name of the volume. */
+  /** Name of the mounted Docker volume. Absent for other mount types. */
   readonly volume?: string
-  /** Path on the host. */
+  /** The mount's source path on the host. */
   readonly source: string
-  /** Path in the container. */
+  /** The mount point inside the container. */
   readonly destination: string
   readonly isReadOnly: boolean
 }

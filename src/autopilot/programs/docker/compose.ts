@@ -33,13 +33,13 @@ export interface ComposeProject extends ComposeLocation {
   readonly rendered?: string
 }
 
-/** A project as its containers describe it, before Compose has read its files. */
+/** A Compose project as described by its container labels, before Compose has read its files. */
 export interface LocatedProject {
   /** The Compose options of the project. Its name is empty if only Compose itself can determine it. */
   readonly invocation: ComposeInvocation
-  /** The files and folders of `invocation` that do not exist. */
+  /** The project's Compose files, env files and folders that do not exist on the host. */
   readonly missing: readonly string[]
-  /** All containers of the host, without `isFinishedJob`. */
+  /** All containers on the Docker host. Their `isFinishedJob` field is not set. */
   readonly hostContainers: readonly Container[]
 }
 

@@ -58,7 +58,7 @@ export function hasData({mounts}: Pick<Container, 'mounts'>): boolean {
   return mounts.some(({source, type}) => type === 'volume' || (type === 'bind' && !isSystemPath(source)))
 }
 
-/** True for jobs, and for containers that a tool replaces under another name: Compose, buildx, Swarm and Kubernetes. */
+/** True for one-shot jobs, and for containers that Compose, buildx, Swarm or Kubernetes replace under a new name. */
 function isTemporary({isAutoRemoved, isFinishedJob, labels, name}: Container): boolean {
   const isScheduled = 'com.docker.swarm.task.id' in labels || 'io.kubernetes.pod.name' in labels
   const isJob = isFinishedJob === true || labels[`${LABEL}.oneoff`] === 'True'

@@ -15,8 +15,9 @@ const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; prin
 const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 
 /**
- * Fails with `conflict` if `up` would recreate a container with other data, or without a variable that it was started with.
- * Variables from the shell of `docker compose up` leave no label, so the rendered configuration can differ from the containers.
+ * Fails with `conflict` if `docker compose up` would recreate a container with different mounts, or without a variable
+ * that it was started with. Shell variables leave no label, so the Compose files can differ from the running
+ * containers.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
@@ -36,7 +37,7 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
     // Compose passes anonymous volumes on to the new container.
     const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
     if (planned !== source && !isKept)
-      return err(refusal(project, `${name} would get ${planned ?? 'nothing'} instead of ${source} at ${destination}`))
+      return err(refusal(project, `${name} would mount ${planned ?? 'nothing'} instead of ${source} at ${destination}`))
   }
 
   return ok()

@@ -31,7 +31,7 @@ done`
 export interface LabeledInvocation {
   /** The Compose options from the container's labels. `profiles` is always empty, because labels do not record them. */
   readonly invocation: ComposeInvocation
-  /** The files in the labels that do not exist. */
+  /** The files named in the container's Compose labels that do not exist on the host. */
   readonly missing: readonly string[]
   /** The folders and files by which a service's `compose` setting can refer to this project. */
   readonly places: readonly string[]

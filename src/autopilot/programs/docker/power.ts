@@ -31,8 +31,8 @@ export function stopApplication(service: DockerService, programs: Programs): Res
 }
 
 /**
- * Starts a Docker service as it last ran. Existing containers are never recreated. Fails with `conflict` if a new container would
- * not get the data that its predecessor had.
+ * Starts a Docker service with the containers that last ran, without recreating existing ones. Fails with `conflict` if
+ * a deleted container would be recreated with different mounts.
  */
 export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {

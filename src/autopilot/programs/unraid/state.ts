@@ -14,7 +14,7 @@ const READ = `cd ${STATE_FOLDER} 2>/dev/null || exit 0
 grep -sE '^(mdState|fsState|startMode|mdResyncPos|sbSync[A-Za-z0-9]*)=' var.ini; printf '\\0'
 grep -sE '^(\\[|(id|idSb|type|status|numErrors|fsStatus)=)' disks.ini; printf '\\0'`
 
-/** A slot of the array or of a pool that has a disk, or should have one. */
+/** A disk slot in an Unraid array or pool that has a disk assigned. */
 export interface Disk {
   /** Name of the slot, such as `parity`, `disk1` or `cache2`. */
   readonly slot: string

@@ -23,7 +23,7 @@ export interface Template {
   readonly file: string
   /** The template's XML, which may contain passwords. */
   readonly text: string
-  /** The name of the container, which may differ from that of the file. */
+  /** The name of the container, which may differ from the template's file name. */
   readonly name: string
   readonly image: string
   /** The name of the container whose network this one uses. */

@@ -24,7 +24,7 @@ export const unraid: ServiceKind = {
   description:
     'An Unraid server. The backup of an `unraid` service contains the boot device. The built-in health check tests the array, each disk and the last parity check. All other services with the same `host` depend on the `unraid` service.',
   settings: {exclude, host, post, pre, volatile},
-  withoutFiles: 'add a second service of type generic',
+  withoutFiles: 'to back up other files, add a second service of type generic',
   system: {
     recoveryHint:
       'Copy the config folder to a new boot device, without super.dat and pools. Then assign the disks as the recovery kit lists them',

@@ -208,7 +208,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'a pack that is missing': {
     place: 'cloud',
-    says: /damaged|lacks data/,
+    says: /damaged|is incomplete/,
     break(lab) {
       const pack = packOf(lab)
       const data = lab.s3.objects.get(pack)!

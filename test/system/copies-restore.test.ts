@@ -312,7 +312,7 @@ describe('copies', () => {
     const [{id}] = (await lab.run('backup', 'list')).result
     for (const to of ['first', 'second']) {
       const {result} = await lab.run('backup', 'restore', 'photos', '--backup', id, '--to', lab.at(to))
-      expect(result.error.hint).to.contain(`What could be read is in ${lab.at(to)}`)
+      expect(result.error.hint).to.contain(`The readable data was restored to ${lab.at(to)}`)
       expect(lab.difference(lab.at(to)).trim().split('\n')).to.have.length(1)
     }
 

@@ -283,7 +283,7 @@ describe('copies', () => {
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
     const [{copies}] = (await lab.run('status')).result
     expect(copies[0]).to.include({state: 'unknown'})
-    expect(copies[0].problem).to.contain('usb are unknown: the newest one has no signature')
+    expect(copies[0].problem).to.contain('usb are unknown: the newest one is not signed')
     await lab.run('backup', 'run')
     expect(await lab.copies()).to.deep.equal({usb: 'ok'})
   })
@@ -360,7 +360,7 @@ describe('copies', () => {
     limit('6000000')
     try {
       const [{error}] = (await lab.run('backup', 'copy')).result.results
-      expect(error.message).to.contain('usb/photos cannot hold so large a file: FAT ends at 4 GiB')
+      expect(error.message).to.contain('usb/photos cannot store a file this large: FAT limits files to 4 GiB')
     } finally {
       limit('unlimited')
     }

@@ -336,7 +336,7 @@ describe('file backups', () => {
         await backUp()
         await forge((text) => text.replace(/,\s*"signature(?:=[^"]*|":\s*"[^"]*)"/, ''))
         await lab.loseState()
-        expect((await failed(lab.verify())).message).to.contain('has no signature')
+        expect((await failed(lab.verify())).message).to.contain('is not signed')
         expect((await list()).map(({state}) => state)).to.deep.equal(['unknown'])
       })
     })
@@ -432,10 +432,10 @@ describe('file backups', () => {
       const repository = lab.at('backups/restic')
       useRepository(repository, 'wrong')
       const {hint} = await failed(lab.list())
-      expect(hint).to.contain('password of its first backup').and.to.contain(`${repository}.password`)
+      expect(hint).to.contain('the repository was created with').and.to.contain(`${repository}.password`)
       // The address of a server may contain a password.
       useRepository(`local:${repository}`, 'wrong')
-      expect((await failed(lab.list())).hint).to.equal('Use the password of its first backup')
+      expect((await failed(lab.list())).hint).to.equal('Use the password that the repository was created with')
     })
   })
 

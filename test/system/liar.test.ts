@@ -45,7 +45,7 @@ describe('backups with injected faults', () => {
       )
       changeByte(dice(1), largest!)
       expect([await state(), await home.lies(service)]).to.deep.equal(['problem', []])
-      expect(home.alertsOf(service).join('\n')).to.contain('lacks data that was damaged')
+      expect(home.alertsOf(service).join('\n')).to.contain('is incomplete, because some of its data was damaged')
       home.now += 3_600_000
       // The only backup is damaged, but its receipt still has the number of files.
       fs.renameSync(folder, `${folder}.kept`)

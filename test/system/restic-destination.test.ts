@@ -276,7 +276,10 @@ describe('restic repositories', () => {
     const receipt = await backUp(repository)
     await succeeded(lab.store(await lab.open(repository), {tree: {paths: [other], exclude: [], excludedPaths: []}}))
     lab.damage(repository)
-    const expected = [{message: `backup ${receipt.id.slice(0, 8)} lacks data that was damaged`}, undefined]
+    const expected = [
+      {message: `backup ${receipt.id.slice(0, 8)} is incomplete, because some of its data was damaged`},
+      undefined,
+    ]
     for (let attempt = 0; attempt < 2; attempt++) {
       expect(await damages(repository)).to.deep.equal(expected)
       const {folder, result} = await extract(repository, receipt)
@@ -296,7 +299,7 @@ describe('restic repositories', () => {
     const repository = lab.create('main')
     const receipt = await backUp(repository)
     lab.damage(repository, 'truncate')
-    expect((await damages(repository))[0]!.message).to.contain('lacks data')
+    expect((await damages(repository))[0]!.message).to.contain('is incomplete')
     expect(await succeeded((await lab.open(repository)).verify(receipt, 'full'))).to.include({kind: 'damaged'})
     const found: Damage[] = []
     expect((await contentsOf(await get(repository, receipt, found)))._unsafeUnwrapErr().kind).to.equal('check-failed')
@@ -323,7 +326,7 @@ describe('restic repositories', () => {
     execFileSync('find', [`${repository}/index`, '-type', 'f', '-delete'])
     expect(await damages(repository)).to.deep.equal([undefined])
     execFileSync('find', [`${repository}/data`, '-size', '+300k', '-delete'])
-    expect((await damages(repository))[0]!.message).to.contain('lacks data')
+    expect((await damages(repository))[0]!.message).to.contain('is incomplete')
   })
 
   it('a remote repository that is gone or unreachable is offline, and a new one needs adopting', async () => {

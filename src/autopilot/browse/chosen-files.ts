@@ -48,13 +48,13 @@ export function planPathRestore(
     const {files, path: chosen, sizeBytes} = part
     const target = path.join(folder, path.basename(chosen))
     if (exists(target))
-      return fail('already-exists', `${target} exists already`, {hint: 'Choose another folder: --to DIR'})
+      return fail('already-exists', `${target} already exists`, {hint: 'Choose another folder: --to DIR'})
 
     const preview = {service: service.name, backup: backup.id, path: chosen, target, files, sizeBytes}
     const apply = (): Async<ChosenFile> =>
       safeTry(async function* () {
         const payload = yield* openBackup(autopilot, service, backup)
-        // The target only appears once its data has passed the check.
+        // Extract to a temporary folder first, so that the target appears only after its data has been verified.
         const temporary = yield* tryFiles(`write to ${folder}`, () => {
           fs.mkdirSync(folder, {recursive: true})
           return fs.mkdtempSync(path.join(folder, '.homelab-'))
@@ -71,7 +71,7 @@ export function planPathRestore(
 function moveOut(temporary: string, chosen: string, target: string): void {
   const restored = path.join(fs.realpathSync(temporary), chosen)
   const parent = path.dirname(restored)
-  // A forged backup could replace a parent folder with a link, and make us move any file of this machine.
+  // A forged backup could replace a parent folder with a symbolic link, and so get any file on this machine moved.
   if (fs.realpathSync(parent) !== parent) throw new Error(`the backup has a symbolic link in ${path.dirname(chosen)}`)
   if (exists(target)) throw new Error('it was created during the restore')
 

@@ -18,21 +18,24 @@ import {planPathRestore} from './chosen-files.js'
 export interface Download {
   /** Name of the file, or of the archive that contains a folder. */
   readonly name: string
-  /** Absent for archives. */
+  /** The size of the file. Absent if the download is an archive of a folder. */
   readonly sizeBytes?: number
-  /** Ends with an error if the download is incomplete. The caller must then abort its response. */
+  /**
+   * The data. The stream ends with an error if the download is incomplete, and the caller must then abort its response.
+   */
   readonly content: Readable
 }
 
 /**
- * How much of an archive is withheld until tar has succeeded, because tar also ends an incomplete archive properly. It exceeds
- * the end marker with its padding, and is no multiple of 512, so that the rest never ends between two entries.
+ * The bytes to withhold until tar has succeeded, because tar writes an end marker even for an incomplete archive. The
+ * amount exceeds the padded end marker and is not a multiple of 512, so a failed download always looks truncated.
  */
 const WITHHELD_BYTES = 2 * 10_240 + 1
 
 /**
- * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has been read
- * and checked. The folder is deleted when `content` closes.
+ * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has
+ * been read and checked. The folder is deleted when `content` closes. Fails with `no-capacity` if the temporary folder
+ * is too small, like `planPathRestore`, or with the failure of the read.
  * @param wanted absolute path in the backup
  */
 export function download(

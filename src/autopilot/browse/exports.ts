@@ -12,7 +12,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {tarOf} from '../sources/unpack.js'
 
-/** An export is read into memory. Real ones take about 3 KiB per resource. */
+/** Size limit for an export, which is read into memory. Real exports take about 3 KiB per resource. */
 const MAX_BYTES = 64 * 2 ** 20
 
 /**

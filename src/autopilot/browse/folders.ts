@@ -13,14 +13,14 @@ import {listFiles, withoutChecksum} from './listing.js'
 export interface FolderEntry {
   readonly name: string
   readonly isFolder: boolean
-  /** Absent for a folder whose contents were not listed, and for entries without contents. */
+  /** The size in bytes. Undefined for a folder whose contents were not listed, and for entries without contents. */
   readonly sizeBytes: number | undefined
 }
 
 export interface Folder {
   /** Absolute path in the backup. */
   readonly path: string
-  /** Folders come first. */
+  /** The entries of the folder, with subfolders first. */
   readonly entries: readonly FolderEntry[]
 }
 
@@ -29,11 +29,16 @@ const BY_NAME = new Intl.Collator('en', {numeric: true})
 
 /** Lists one folder of a backup at a time. */
 export class FolderBrowser {
-  /** The latest backup without an index. It would have to be read entirely for each folder. */
+  /**
+   * Caches the listing of the latest backup without an index, which would otherwise be read entirely for each folder.
+   */
   #scanned: {readonly key: string; readonly files: readonly FileEntry[]} | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** @param wanted absolute path in the backup; by default, the first folder that has more than one subfolder or a file */
+  /**
+   * Lists one folder of a backup.
+   * @param wanted absolute path in the backup; by default, the first folder that has more than one subfolder or a file
+   */
   open(autopilot: Autopilot, service: ServiceSettings, backup: Backup, wanted: string | undefined): Async<Folder> {
     const list = (folder: string): Async<Folder> =>
       this.#list(autopilot, service, backup, folder).map((entries) => ({path: folder, entries}))
@@ -43,10 +48,10 @@ export class FolderBrowser {
       const [first] = folder.entries
       if (folder.entries.length > 1 || first?.isFolder !== true) return okAsync(folder)
       const below = path.join(folder.path, first.name)
-      // A forged name such as `..` would never lead deeper.
+      // Descend only if the path gets longer, so that a forged name such as `..` cannot cause an endless loop.
       return below.length > folder.path.length ? list(below).andThen(descend) : okAsync(folder)
     }
-    // Each level costs a listing, so the search starts where the components are.
+    // Start at the common parent of the components, because each level costs a listing.
     return list(commonFolder(backup))
       .andThen((folder) => (folder.entries.length > 0 ? okAsync(folder) : list('/')))
       .andThen(descend)
@@ -83,7 +88,7 @@ function commonFolder({components = []}: Backup): string {
   return [...parentsOf(first), first].findLast((folder) => names.every((name) => isWithin(name, folder))) ?? '/'
 }
 
-/** Sums up files by the entry of a folder that contains them, without keeping the files. */
+/** Sums up file counts and sizes for each entry of a folder, without keeping the files in memory. */
 function entriesIn(folder: string): {
   readonly add: (file: FileEntry) => undefined
   readonly sorted: () => FolderEntry[]

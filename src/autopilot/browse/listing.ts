@@ -81,7 +81,8 @@ export function findPart(
   return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => {
     const links = new Map<string, string>()
     for (const {link = '', path: file, type} of files) {
-      // The list does not have the bytes of a name that is not UTF-8, so that the contents would get a wrong name.
+      // Skip hard links whose name is not UTF-8. The file list lacks the raw bytes, so the contents would get a wrong
+      // name.
       if (type !== 'link' || file.includes('\uFFFD')) continue
       if (!isWithin(absoluteName(link), found)) links.set(absoluteName(link), file)
     }

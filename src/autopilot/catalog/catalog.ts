@@ -9,17 +9,20 @@ import type {Finding, Hold, Observation, Replica} from './records.js'
 /** The latest attempt to list a target, and what the latest successful one found. Times are in ms since 1970. */
 export interface Scan extends Partial<Pick<Listing, 'address' | 'device' | 'medium'>> {
   readonly at: number
-  /** The first attempt with this disk. A target without any replica is overdue by this time. */
+  /** Time of the first scan of this disk. For a target without replicas, the deadline counts from this time. */
   readonly firstAt: number
-  /** The latest successful attempt. */
+  /** Time of the latest successful scan. */
   readonly seenAt?: number
   /** Set if the destination has backups, and none of them is authentic, as after the signing key was lost. */
   readonly isUnsigned?: true
-  /** `isShared`: the destination is another address of an earlier one, so it certainly has no replicas of its own. */
+  /**
+   * Why the scan failed. `isShared` means that the destination duplicates an earlier one, and so has no replicas of its
+   * own.
+   */
   readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
 }
 
-/** A read settles the condition of a replica, so earlier observations are only history. */
+/** Observations to keep per replica. A few are enough, because each read supersedes the observations before it. */
 const KEPT_OBSERVATIONS = 8
 const TABLES = ['replicas', 'scans', 'findings', 'histories']
 
@@ -28,7 +31,9 @@ const TABLES = ['replicas', 'scans', 'findings', 'histories']
  * Each config file has its own records. The catalog is a cache: scanning the destinations rebuilds it.
  */
 export class Catalog {
-  /** Scans that are not written yet, by target, each with the text of the recorded scan that it repeats. */
+  /**
+   * Buffered scans that only repeat the recorded result, by target. Each includes the stored JSON that it will replace.
+   */
   readonly #repeatedScans = new Map<
     string,
     {readonly target: Target; readonly recorded: string; readonly text: string}
@@ -70,11 +75,11 @@ export class Catalog {
     const row = this.#scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
     const repeated = this.#repeatedScans.get(target.name)
-    // A scan that another process has recorded in the meantime is the later one.
+    // If another process has recorded a scan in the meantime, that scan is newer than the buffered one.
     return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
   }
 
-  /** Runs many scans. Those that only repeat the previous result are written together at the end, and all others at once. */
+  /** Runs many scans. Changed results are written immediately; unchanged results are written together at the end. */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
     this.#scanBatches++
     try {
@@ -140,7 +145,7 @@ export class Catalog {
     }
   }
 
-  /** Returns the replicas on the disks that take turns with the one of the latest scan, as they were last seen, newest first. */
+  /** Returns the replicas on the other rotated disks of a target, as they were last seen, newest first. */
   replicasOnOtherMedia(target: Target): Replica[] {
     const {address, medium = ''} = this.scan(target) ?? {}
     if (address === undefined) return []
@@ -248,13 +253,18 @@ export class Catalog {
     return this.database.get(sql, ...this.#key(target))
   }
 
-  /** A copy's destination may have any name, so the primary one has the empty name. */
+  /**
+   * Returns the database key of a target. The primary destination uses the empty name, which no copy destination can
+   * have.
+   */
   #key({destination, service}: Target): [string, string, string] {
     return [this.file, service.name, destination.isPrimary ? '' : destination.name]
   }
 }
 
-/** A digest, because the address of a repository may contain a password. */
+/**
+ * Hashes the settings of a destination. They are not stored as text, because a repository URL may contain a password.
+ */
 function settingsDigest({destination, service}: Target): string {
   const {backend, path, repository, root, server, storage} = destination.backup
   const settings = JSON.stringify([backend, path, repository, root, server, storage, service.storage])
@@ -268,7 +278,10 @@ function observationsOf(scan: Scan | undefined): Observation[] {
   return observations
 }
 
-/** Damage is never dropped unless a read with a checksum follows it, because a read without one cannot disprove it. */
+/**
+ * Returns the index of the oldest observation to keep. A record of damage is kept until a later read with a checksum
+ * can disprove it.
+ */
 function firstKept(observations: readonly Observation[], lastRead: number): number {
   if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0
   const read = observations[lastRead]

@@ -12,14 +12,17 @@ import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from './rec
 export interface Destination {
   /** The forms of a payload that `Upload.write` can store. */
   readonly accepts: readonly PayloadForm[]
-  /** Lower is closer: 0 for a local disk, 1 for the local network, 2 for the internet. Restores prefer close replicas. */
+  /**
+   * How far away the destination is: 0 for a local disk, 1 for the local network, 2 for the internet. Restores prefer
+   * the closest replica.
+   */
   readonly distance: number
   /**
    * Set if all services share one store, in which deleting many replicas costs as much as deleting one. A run then prunes the
    * destination once, and passes the receipts of all its services to one `delete`.
    */
   readonly isPooled?: true
-  /** The folder on this machine whose disk holds the replicas. It may not exist yet. */
+  /** The local folder on whose disk the replicas are stored. The folder may not exist yet. */
   readonly folder?: string
   /**
    * Checks that a backup could be stored now, without writing anything, and describes where it would go.
@@ -49,25 +52,26 @@ export interface Destination {
    * @param depth `full` reads every byte; `routine` lets a repository check its structure and read a daily share of its data
    */
   verify(receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult>
-  /** Deletes replicas. Those that are already gone are no failure. */
+  /** Deletes replicas. A replica that is already gone is not an error. */
   delete(receipts: readonly Receipt[]): Async<void>
   /** Frees the space that belongs to no replica, such as the data of failed uploads. Works on a full disk. */
   reclaim?(): Async<void>
   /** Tells a destination with its own retention to keep a replica, or to stop keeping it. */
   setProtected?(receipt: Receipt, isProtected: boolean): Async<void>
-  /** Accepts the disk or repository that is there now, although another one was used before. */
+  /** Accepts the disk or repository now found at the destination as the replacement for the one used before. */
   adopt?(): Async<void>
-  /** Absent if nothing could keep root on this machine from deleting the replicas. */
+  /** Tests whether the destination is immutable. Absent if root on this machine can always delete the replicas. */
   readonly deletionProbe?: DeletionProbe
 }
 
-/** Finds out harmlessly whether the credentials of a destination could delete or overwrite replicas. */
+/** Tests, without harming any data, whether the credentials of a destination could delete or overwrite replicas. */
 export interface DeletionProbe {
-  /** Set if each probe leaves an entry in a log that people read. */
+  /** Set if each probe leaves an entry in a log that an administrator may read. */
   readonly isLogged?: true
   /**
-   * Fails with `not-supported` if the destination cannot be tested, and with another kind if this attempt has proven nothing.
-   * @param stored a replica here, which is not touched
+   * Runs the probe. Fails with `not-supported` if the destination cannot be tested, and with another kind if this
+   * attempt was inconclusive.
+   * @param stored a replica at this destination, which is not modified
    */
   run(stored: Receipt): Async<ProbeResult>
 }
@@ -76,35 +80,41 @@ export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: fals
 
 /** Limits a recovery to the backups from before a break-in. An intruder has the signing key, so signatures prove nothing after it. */
 export interface Cutoff {
-  /** ms since 1970 */
+  /** Time of the break-in, in ms since 1970. */
   readonly time: number
-  /** Each proves that a repository has nothing that arrived later. */
+  /** Repository fingerprints. A matching fingerprint proves that nothing was added to a repository after the cutoff. */
   readonly fingerprints: readonly string[]
-  /** The destinations that the user has chosen. Of the others, only immutable ones are used. */
+  /** The destinations that the user trusts. Any other destination is used only if it is immutable. */
   readonly trusted: readonly string[]
   /** The guests of the recovery bundle. Only their VMIDs identify their backups, because an intruder can change the notes. */
   readonly guests?: readonly {readonly service: string; readonly vmid: number}[]
 }
 
 export interface ListOptions {
-  /** Leave out the replicas that arrived later, if the destination can tell that apart from their dates. */
-  readonly cutoff?: Cutoff
-  /** The receipts that the catalog has for this target. They identify the guest after it was deleted. */
-  readonly known: readonly Receipt[]
-  /** Also list the backups of former guests and on other storages, which may be slow. Unless this is `never`, they are listed anyway if there are no other backups. */
-  readonly withOthers?: boolean | 'never'
   /**
-   * Listings with the same key may be answered from one request, which is made when the first of them needs it. Without a key, the
-   * destination is asked again.
+   * Omits replicas that arrived after the cutoff, if the destination records arrival times separately from backup
+   * dates.
    */
+  readonly cutoff?: Cutoff
+  /** The catalog's receipts for this target. They identify the backups of a guest that has been deleted. */
+  readonly known: readonly Receipt[]
+  /**
+   * If true, also lists the backups of former guests and on other storages, which may be slow. By default, those are
+   * listed only if no other backup exists. `never` turns that fallback off.
+   */
+  readonly withOthers?: boolean | 'never'
+  /** Listings with the same batch key may share one request. Without a key, every listing queries the destination. */
   readonly batch?: object
 }
 
-/** Keeps a list of several hundred thousand files out of memory. */
+/** Filters a file list while it is read, so that several hundred thousand entries never have to be in memory. */
 export interface FileQuery {
-  /** Absolute paths. Only they and the entries below them are listed. */
+  /** Limits the list to these absolute paths and the entries below them. */
   readonly paths?: readonly string[]
-  /** Allows a destination to skip the entries below the subdirectories of `paths`. It must then list those subdirectories. */
+  /**
+   * Only the direct children of `paths` are needed. A destination may skip deeper entries, but must list the
+   * subdirectories themselves.
+   */
   readonly isShallow?: true
   /** Called for all entries of a replica without an index, so that the caller can avoid reading all of its data again. */
   readonly onScanned?: (file: FileEntry) => void
@@ -115,26 +125,38 @@ export interface FileQuery {
 }
 
 export interface Listing {
-  /** For people, without secrets: `/mnt/backups/photos`, `s3:host/bucket`, `storage nas`. */
+  /** The address to display, without secrets: `/mnt/backups/photos`, `s3:host/bucket`, `storage nas`. */
   readonly address: string
-  /** Identifies what is at that address now: the ID in the folder's marker, or the VMID on a Proxmox storage. */
+  /**
+   * Identifies the disk or guest now found at the address: the ID in the folder's marker file, or the VMID on a Proxmox
+   * storage.
+   */
   readonly medium?: string
   /** Device number of the filesystem, for a destination on this machine. It is valid until the next mount. */
   readonly device?: number
-  /** Set if the destination deletes old backups by its own rules, so that gaps in the history are normal. It may be absent if all known replicas are listed. */
+  /**
+   * Set if the destination has its own retention, so that gaps in the history are normal. May be omitted if no known
+   * replica is missing.
+   */
   readonly prunesItself?: true
   readonly replicas: readonly Listed[]
 }
 
-/** A replica as the destination shows it. Anyone who can write to the destination controls these values, unless `isAuthentic`. */
+/**
+ * A replica as listed by its destination. Unless `isAuthentic` is true, anyone with write access there could have
+ * forged these values.
+ */
 export interface Listed {
   readonly receipt: Receipt
   /** True if this installation's key signed the receipt, or if a guest's backup has the VMID and identity of that guest. */
   readonly isAuthentic: boolean
-  /** Set if the replica certainly belongs to something else: `former VM 101`, `storage nas`. */
+  /** The other owner of a replica that certainly does not belong to this target: `former VM 101`, `storage nas`. */
   readonly origin?: string
   readonly fingerprint?: string
-  /** Equal at two destinations only if both are the same stored object, for example through a second mount. */
+  /**
+   * Identifies the stored object. Two destinations report the same ID only if they are the same storage, for example
+   * mounted twice.
+   */
   readonly objectId?: string
   /** Damage that is visible without reading the data, or that an earlier check of the repository found. */
   readonly damage?: Damage
@@ -147,9 +169,12 @@ export interface Listed {
 export interface UploadOptions {
   /** The receipt of the replica that is being copied. Absent for a new backup. */
   readonly original?: Receipt
-  /** What `commit` will receive, if that is known. An immutable destination may have to store it with the data. */
+  /**
+   * The summary that `commit` will receive, if known in advance. An immutable destination may have to store it together
+   * with the data.
+   */
   readonly summary?: Summary
-  /** The newest intact replica here. Only this one may serve as the parent of an incremental backup. */
+  /** The newest intact replica at this destination. No other replica may be the parent of an incremental backup. */
   readonly parent?: Receipt
   /** A damaged replica of the same backup, which the new one replaces. */
   readonly replaces?: Receipt
@@ -172,15 +197,18 @@ export interface Upload {
 export interface Written {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
-  /** Lists the stored files. Absent for guests, and may be absent for copies. May ignore the query if the list is in memory. */
+  /**
+   * Lists the stored files. Absent for guests, and optional for copies. A list that is already in memory may ignore the
+   * query.
+   */
   readonly files?: (query?: FileQuery) => Async<readonly FileEntry[]>
-  /** An earlier replica here that has exactly the same files, so that its list need not be read. */
+  /** An earlier replica at this destination with exactly the same files, so that its file list need not be read. */
   readonly sameAs?: Receipt
   /** Returns the paths whose contents differ from an earlier replica here. Needed if `files` has no checksums. */
   readonly modifiedSince?: (earlier: Receipt) => Async<ReadonlySet<string>>
 }
 
-/** Returns the list that answers a query, and the function that offers it an entry. */
+/** Returns an empty result list for a file query, and a function that adds an entry to it if the query matches. */
 export function collector({onStart, paths, select}: FileQuery = {}): {
   readonly files: FileEntry[]
   readonly add: (file: FileEntry) => void

@@ -9,11 +9,11 @@ const REMINDER_MS = 7 * DAY_MS
 /** The `service` of a finding that concerns every service at its destination. */
 export const ALL_SERVICES = ''
 
-/** The findings that one check is responsible for. */
+/** The set of findings that one check opens and resolves. */
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** Default: all kinds. */
+  /** The kinds of findings in the scope. Default: all kinds. */
   readonly kinds?: readonly FindingKind[]
 }
 
@@ -64,7 +64,10 @@ export function isReminderDue(finding: Finding, now: number): boolean {
   return finding.remindedAt === undefined && (holdExpiry(finding, now) ?? Infinity) <= now + REMINDER_MS
 }
 
-/** Acknowledging cannot make a backup younger, or a destination immutable. */
+/**
+ * False for findings that only a fix can close: acknowledging cannot make a backup more recent, or a destination
+ * immutable.
+ */
 export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
   return kind !== 'backup-too-old' && kind !== 'not-immutable'
 }
@@ -73,7 +76,7 @@ export function canAcknowledge({kind}: Pick<Finding, 'kind'>): boolean {
 export function adviceFor(finding: Finding): string[] {
   const {holds = [], id, kind, nextStep} = finding
   if (!canAcknowledge(finding)) return [nextStep]
-  const held = holds.length === 0 ? '' : 'The backup from before is held. '
+  const held = holds.length === 0 ? '' : 'The last backup before this change is held. '
   const when = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   return [nextStep, `${held}${when}: homelab autopilot ack ${id}`]
 }

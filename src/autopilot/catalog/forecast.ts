@@ -3,7 +3,10 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Receipt} from './records.js'
 import type {SurveyedFile} from './source.js'
 
-/** Days covered by each backup that a rule keeps. They tell how long it takes until the rule keeps its maximum number of backups. */
+/**
+ * The days that one kept backup covers under each retention rule. They determine how long a rule takes to reach its
+ * maximum number of backups.
+ */
 const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
   last: 0,
   hourly: 1 / 24,
@@ -12,7 +15,7 @@ const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
   monthly: 31,
   yearly: 366,
 }
-/** Without retention rules, all backups are kept. The estimate is then made for this number of days. */
+/** The period to forecast, in days, if there are no retention rules and all backups are kept. */
 const KEPT_DAYS = 365
 const MAX_BACKUPS = 5000
 
@@ -20,8 +23,8 @@ const MAX_BACKUPS = 5000
 export type Place = number
 
 /**
- * Returns the positions of backups. Consecutive backups are at least one interval apart, so an additional backup by hand counts
- * like a scheduled one.
+ * Converts backup times to positions in the schedule. Consecutive backups are at least one interval apart, so a manual
+ * backup counts like a scheduled one.
  * @param times in ms since 1970, oldest first
  */
 export function placesOf(times: readonly number[], intervalMs: number): Place[] {
@@ -57,7 +60,7 @@ export function keptWhenFull(times: readonly number[], {intervalMs, retention, t
     : Math.max(...KEEP_RULES.map((rule) => ((retention[rule] ?? 0) + 1) * RULE_DAYS[rule]))
   const most = Math.min(MAX_BACKUPS, Math.max(retention.last ?? 0, Math.ceil((days * DAY_MS) / intervalMs)))
   const full = kept(most).length
-  // Searches for the earliest time at which this number of backups is reached.
+  // Binary search for the earliest time at which retention keeps its maximum number of backups.
   let [least, enough] = [0, most]
   while (least < enough) {
     const middle = Math.floor((least + enough) / 2)
@@ -76,16 +79,16 @@ export interface StorageNeed {
   /** Current size of the data. */
   readonly sizeBytes: number
   readonly changes: ChangeBasis
-  /** Position of the newest version that was measured. */
+  /** Position in the schedule of the newest backup that was measured. */
   readonly place: Place
   readonly archiveBytes: number
   readonly archiveGrowth: number
-  /** Size of the chunks, each of which is stored once. */
+  /** Total size of the deduplicated chunks. */
   readonly chunkBytes: number
   readonly chunkGrowth: number
   /**
-   * Returns the storage for data that exist only in the older one of two backups.
-   * @param distance number of intervals between the backups
+   * Returns the bytes of data that an older backup has and a newer one lacks.
+   * @param distance number of schedule intervals between the two backups
    */
   replaced(distance: number): number
 }
@@ -94,14 +97,15 @@ export interface StorageNeed {
 export interface Present {
   readonly sizeBytes: number
   readonly files?: readonly SurveyedFile[]
-  /** Stored size divided by the size of the data. Default: that of the newest archive, or else 1. */
+  /** Compression ratios: stored size divided by data size. Default: the ratio of the newest archive, or else 1. */
   readonly ratios?: {readonly archive: number; readonly chunks: number}
 }
 
 type Recorded = Pick<Receipt, 'addedBytes' | 'sizeBytes' | 'storedBytes' | 'time'>
 
 /**
- * Derives the need of a service from the receipts of its backups. Returns undefined if there is nothing to derive it from.
+ * Estimates the storage need of a service from the receipts of its backups. Returns undefined if there is no data to go
+ * by.
  * @param history oldest first
  * @param present default: the data is as large as in the newest backup
  */
@@ -132,10 +136,10 @@ export function needOf(
     chunkGrowth: growth * ratios.chunks,
   }
 
-  // Some data changes in every backup and some only once, so the differences add up more slowly than the time passes.
+  // The difference between two backups grows less than linearly with time, because some data changes again and again.
   const replacing = (bytes: number) => (distance: number) =>
     Math.min(sizeBytes, bytes * Math.sqrt(distance)) * ratios.chunks
-  // The oldest backup may be the first one, which added everything.
+  // Skip the oldest backup: it may be the initial one, in which all data was new.
   const added = typical(history.slice(1).flatMap(({addedBytes}) => addedBytes ?? []))
   if (added !== undefined)
     return {...need, changes: 'backups', replaced: replacing(Math.max(0, added - Math.max(0, growth)))}
@@ -151,7 +155,9 @@ function typical(values: readonly number[]): number | undefined {
   return usual.length === 0 ? undefined : sum(usual) / usual.length
 }
 
-/** Files of this size are assumed to change only in part, as the changed parts are unknown without an earlier backup. */
+/**
+ * Files of at least this size are assumed to change only partly. Without an earlier backup, the real amount is unknown.
+ */
 const LARGE_BYTES = 8 * 1024 * 1024
 const CHANGED_PART = 0.1
 /**
@@ -175,12 +181,12 @@ function replacedByTimes(
   if (total === 0 || sum(since(1).map(({sizeBytes}) => sizeBytes)) > total / 2) return undefined
   return (distance) => {
     const parts = since(distance).map(({sizeBytes}) => (sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_PART))
-    // New data increase the total size, but do not replace older data.
+    // Subtract the growth: newly added data increases the total size, but replaces no older data.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }
 }
 
-/** Assumes that each backup replaces the same share of the data, at random places. */
+/** Estimates the replaced data, assuming that each backup changes the same share of the data at random offsets. */
 export function replacedByShare(share: number, storedBytes: number): StorageNeed['replaced'] {
   return (distance) => storedBytes * (1 - (1 - share) ** distance)
 }
@@ -216,7 +222,10 @@ export function storageUse(
   }
 }
 
-/** @param kept positions of the backups, oldest first */
+/**
+ * Returns the storage that a set of backups takes.
+ * @param kept positions of the backups in the schedule, oldest first
+ */
 function storageFor(
   {archiveBytes, archiveGrowth, chunkBytes: stored, chunkGrowth, place, replaced}: StorageNeed,
   kept: readonly Place[],

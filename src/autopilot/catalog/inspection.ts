@@ -17,18 +17,24 @@ export interface History extends FileHistory {
   readonly warnings?: readonly SeenWarning[]
   /** `backup_paths` at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
-  /** The period before the first recorded inspection from which no summary was known. Its backups may hold findings. */
+  /**
+   * A period before the first recorded inspection for which no summary is known. Backups from that period may carry
+   * findings.
+   */
   readonly gap?: {readonly after: number; readonly before: number}
 }
 
-/** Large file lists should be tables that share a store. Other lists are converted. */
+/**
+ * The input for comparing a new backup with earlier ones. Pass large file lists as tables that share a store; other
+ * lists are converted.
+ */
 export interface InspectionInput {
   readonly service: string
   readonly current: Hold & {
     readonly sizeBytes: number
     readonly components: readonly Component[]
     readonly warnings: readonly string[]
-    /** Absent for guests. */
+    /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
     /** Paths whose contents differ from `previous`, if the file lists have no checksums. */
     readonly modified?: ReadonlySet<string>
@@ -37,9 +43,9 @@ export interface InspectionInput {
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
   /** The receipts of all earlier backups, which have the sizes of a guest's baselines. */
   readonly earlier?: readonly Receipt[]
-  /** By run: the file lists of the backups that `backupsToCompare` names, as far as they could be read. */
+  /** The readable file lists of the backups that `backupsToCompare` returns, by run ID. */
   readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
-  /** Absent before the first backup, and after the state database was lost. */
+  /** The history from earlier inspections. Absent before the first backup, and after the state database was lost. */
   readonly history?: History
   /** The open and acknowledged findings of the service that are not about a destination. */
   readonly findings: readonly Finding[]
@@ -53,14 +59,17 @@ export interface Inspection {
   /** The components with their file counts and sizes. */
   readonly components: readonly Component[]
   /**
-   * Everything that applies now. A draft with the kind and subject of a recorded finding updates that finding, which stays open or
-   * acknowledged. Any other draft opens a finding. A recorded finding without a draft is resolved.
+   * All findings that apply now. A draft with the kind and subject of a recorded finding updates that finding, which
+   * stays open or acknowledged. Any other draft opens a finding. A recorded finding without a draft is resolved.
    */
   readonly findings: readonly FindingDraft[]
   readonly history: History
 }
 
-/** Returns the baselines and held backups whose file lists `inspect` needs to add up a slow loss and to see that files are back. */
+/**
+ * Returns the baselines and held backups whose file lists `inspect` needs in order to detect slow losses and restored
+ * files.
+ */
 export function backupsToCompare(history: History | undefined, findings: readonly Finding[]): Hold[] {
   const held = findings.filter((finding) => isOpen(finding)).flatMap(({holds = []}) => holds)
   return [...new Map([...(history?.baselines ?? []), ...held].map((hold) => [hold.run, hold])).values()]
@@ -110,7 +119,10 @@ export function inspect(input: InspectionInput): Inspection {
   }
 }
 
-/** Returns a function that compares an earlier backup with the new one, once. Its result is undefined if a file list is missing. */
+/**
+ * Returns a memoized function that compares an earlier backup with the new one. It returns undefined if a file list is
+ * missing.
+ */
 function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Hold) => Comparison | undefined {
   const newest = current.files && {run: current.run, time: current.time, files: FileTable.from(current.files)}
   const comparisons = new Map<string, Comparison>()

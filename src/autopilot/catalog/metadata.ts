@@ -1,6 +1,6 @@
 /**
- * The folder in a backup with the files that the autopilot adds: database dumps and descriptions. It exists on no host, and a
- * restore in place never writes it.
+ * The folder inside a backup for the files that the autopilot adds: database dumps and manifests. It exists on no host,
+ * and a restore in place never writes it.
  */
 export const METADATA_FOLDER = '/_homelab'
 

@@ -57,9 +57,14 @@ export interface FileSet {
 export interface ListedFile {
   readonly path: ByteString
   readonly sizeBytes: number
-  /** Changes whenever the contents or the metadata do. Absent for a file that was made for this backup, such as a database copy. */
+  /**
+   * A value that changes whenever the file's contents or metadata change. Absent for files generated for this backup,
+   * such as a database copy.
+   */
   readonly fingerprint?: string | undefined
-  /** Equal for all names of a file with hard links, and absent for other files. */
+  /**
+   * Identifies the inode, so that all hard links to a file have the same value. Absent for files without hard links.
+   */
   readonly inode?: string | undefined
 }
 
@@ -71,7 +76,10 @@ export interface Stream {
   readonly isOpaque?: true
   /** Passes the archive to `sink`, and returns the warnings of the program that produced it. May be called again. */
   read(sink: Sink): Async<readonly string[]>
-  /** Returns a tar archive with one file or directory and its parents, and reads little else. Absent if the whole archive has to be read. */
+  /**
+   * Returns a tar archive of one file or directory and its parents, without reading the whole backup. Absent if that is
+   * not possible.
+   */
   readonly subtree?: (path: string) => Stream
 }
 
@@ -94,13 +102,13 @@ export interface ArchiveFile {
   readonly storedBytes: number
   /** Passes the file to `sink`, from byte `start` on. */
   read(start: number, sink: Sink): Async<void>
-  /** Returns the SHA-256 (hex) of the first bytes, so that an interrupted copy is continued only if it is genuine. */
+  /** Returns the SHA-256 (hex) of the first `bytes` bytes, which is used to check a partial copy before resuming it. */
   prefixChecksum(bytes: number): Async<string>
 }
 
 /** Shortcut: a snapshot in a restic repository, which restic can copy and restore by itself. */
 export interface Snapshot {
-  /** Absent if the snapshot contains a stream instead of single files. */
+  /** Access to the individual files of the snapshot. Absent if the snapshot contains a stream instead. */
   readonly files?: {
     /**
      * Restores files with their full paths below an existing, empty folder.
@@ -116,9 +124,11 @@ export interface Snapshot {
 }
 
 export interface SnapshotEntry extends TarEntry {
-  /** Equal for all names of a file with hard links, and absent for other files. Distinct files may share it, too. */
+  /**
+   * Identifies the inode of a file with hard links; absent for other files. Unrelated files can have the same value.
+   */
   readonly inode?: string | undefined
-  /** Set if the name is not UTF-8, and its bytes are not available. */
+  /** Set if the file name is not valid UTF-8 and its raw bytes are not available. */
   readonly hasUnknownName?: boolean
 }
 
@@ -133,14 +143,17 @@ export function unreadable(failed: Failure): ReadFailure {
   return {...failed, isUnreadable: true}
 }
 
-/** Converts the error that a `Sink` has thrown. */
+/** Converts an error thrown by a `Sink` to a `Failure`. */
 export function sinkFailure(error: unknown): Failure {
   const {code, message} = error as NodeJS.ErrnoException
   if (code !== 'ENOSPC' && code !== 'EDQUOT') return failure('task-failed', message)
   return failure('no-capacity', 'the backup folder is full', {hint: 'Free some space, or keep fewer backups'})
 }
 
-/** Runs `cleanUp` after `work`, however that ends. Inside `safeTry`, a failing `yield*` would skip a `finally` block. */
+/**
+ * Runs `cleanUp` after `work`, whether that succeeds or fails, and returns the result of `work`. Inside `safeTry`, a
+ * failing `yield*` would skip a `finally` block.
+ */
 export function withCleanup<T>(work: Async<T>, cleanUp: () => PromiseLike<unknown>): Async<T> {
   return new ResultAsync(Promise.resolve(work).finally(cleanUp))
 }

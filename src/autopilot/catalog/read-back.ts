@@ -6,7 +6,10 @@ import type {ReadBack} from '../settings/settings.js'
 const MONTH_DAYS = 30
 /** By default, all stored data is read again within this number of days. */
 const DEFAULT_CYCLE_DAYS = 28
-/** The budget of older missed days expires, so that a disk that was offline for a year does not use a year's budget at once. */
+/**
+ * Verification catches up on at most this many missed days, so that a disk that was offline for a year is not read for
+ * a year's budget at once.
+ */
 export const MAX_CATCH_UP_DAYS = 28
 
 /** Parses `25%`, `50GB` or `0`. Fails with `usage`, also for a number without a unit, which could mean either. */

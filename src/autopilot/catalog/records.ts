@@ -1,7 +1,9 @@
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 
-/** What is known about a backup when it is made. Every replica of the backup has the same label. */
+/**
+ * The identifying details of a backup, which are known when it starts. Every replica of the backup has the same label.
+ */
 export interface Label {
   /** ID of the run that made the backup. It identifies the backup across destinations. */
   readonly run: string
@@ -15,14 +17,14 @@ export interface Label {
   readonly host?: string
 }
 
-/** What the autopilot found out about the contents of a backup. It is stored and signed with each replica. */
+/** The result of inspecting the contents of a backup. It is stored and signed with each replica. */
 export interface Summary {
   readonly components?: readonly Component[]
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
   /** The findings that were open when the backup was made. They bring holds back after the state database is lost. */
   readonly findings?: readonly Finding[]
-  /** Backups that were kept at that time because a slow loss might have begun. */
+  /** The baselines at the time of the backup: earlier backups that were kept because a slow loss might have begun. */
   readonly baselines?: readonly Hold[]
 }
 
@@ -38,12 +40,15 @@ export interface Receipt extends Label, Summary {
   readonly addedBytes?: number
   /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
   readonly checksum?: string
-  /** The autopilot's signature, if the destination assigns the ID. Whatever is listed under that ID must have it. */
+  /**
+   * The autopilot's signature, for destinations that assign the ID. A replica listed under this ID must carry the same
+   * signature.
+   */
   readonly signature?: string
   /** For the copy of a guest backup: the file name and the notes of the original on the Proxmox storage. */
   readonly volume?: string
   readonly notes?: string
-  /** Set if a version from before the catalog rejected the backup as incomplete. */
+  /** Set if an old version of homelab, which had no catalog yet, rejected the backup as incomplete. */
   readonly wasRejected?: true
 }
 
@@ -52,7 +57,10 @@ export interface Damage {
   readonly message: string
   /** Set if the repository is damaged, but it is not known whether this replica is affected. A restore may still try it. */
   readonly isUncertain?: true
-  /** Set if wrong contents were stored. The checksums of the destination match them, and incremental backups inherit them. */
+  /**
+   * Set if the wrong contents were stored in the first place. The destination's checksums cannot detect this, and
+   * incremental backups inherit it.
+   */
   readonly isStoredWrong?: true
 }
 
@@ -60,7 +68,10 @@ export interface Damage {
 export interface Measurement {
   readonly sizeBytes: number
   readonly checksum?: string | undefined
-  /** Changes whenever someone writes to the stored data, such as size and ctime. Absent if that cannot be seen. */
+  /**
+   * A value that changes whenever the stored data is written, such as size and ctime. Absent if the destination has no
+   * such value.
+   */
   readonly fingerprint?: string | undefined
 }
 
@@ -74,9 +85,9 @@ export type Observation = {readonly at: number} & (
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
   /** The destination was listed, and the replica was not there. */
   | {readonly kind: 'missing'}
-  /** The latest scan of the destination, which found nothing new about the replica. */
+  /** The latest scan of the destination succeeded, and showed no change to the replica. */
   | {readonly kind: 'scanned'}
-  /** The latest scan failed. `isOffline`: only because a disk was disconnected or a server unreachable. */
+  /** The latest scan failed. `isOffline` means that the only cause was a disconnected disk or an unreachable server. */
   | {readonly kind: 'scan-failed'; readonly message: string; readonly isOffline: boolean}
 )
 
@@ -96,7 +107,7 @@ export interface Replica {
 export type Hold = Pick<Label, 'run' | 'time'>
 
 export const FINDING_KINDS = [
-  // Found by comparing a new backup with earlier ones.
+  // Findings from comparing a new backup with earlier ones.
   'component-empty',
   'component-excluded',
   'component-missing',
@@ -107,7 +118,7 @@ export const FINDING_KINDS = [
   'rows-lost',
   'size-dropped',
   'source-warning',
-  // Found at a destination.
+  // Findings about a destination.
   'backup-too-old',
   'history-deleted',
   'low-space',
@@ -115,12 +126,12 @@ export const FINDING_KINDS = [
   'prune-failed',
   'replica-damaged',
   'shared-disk',
-  // Found on a host.
+  // Findings about a host.
   'data-uncovered',
-  // Found by trying the access that a restore needs.
+  // Findings from testing the access that a restore needs.
   'not-restorable',
   'access-missing',
-  // Found while exporting the cluster.
+  // Findings from exporting the cluster.
   'export-failed',
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
@@ -128,29 +139,38 @@ export type FindingKind = (typeof FINDING_KINDS)[number]
 /** A finding before it is recorded. */
 export interface FindingDraft {
   readonly kind: FindingKind
-  /** What the finding is about: a component, a directory or a backup ID. One kind has one open finding per subject. */
+  /**
+   * The component, directory or backup ID that the finding concerns. There is at most one open finding per kind and
+   * subject.
+   */
   readonly subject: string
   /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
   readonly severity: 'notice' | 'problem'
   /** One sentence without a final period: `/srv/photos lost 120 of 400 files`. */
   readonly message: string
-  /** What to do if the change was not intended. The command that acknowledges the finding is added later. */
+  /**
+   * The advice for the user if the change was not intended. The command that acknowledges the finding is appended
+   * later.
+   */
   readonly nextStep: string
   readonly holds?: readonly Hold[]
 }
 
-/** Something that a person should know. It stays open until it is resolved or acknowledged. */
+/** A problem or notice that is reported to the user. It stays open until it is resolved or acknowledged. */
 export interface Finding extends FindingDraft {
-  /** Six hex digits. */
+  /** The ID of the finding: six hex digits. */
   readonly id: string
   readonly service: string
   /** Name of the destination, if the finding is about one. */
   readonly destination?: string
-  /** ms since 1970 */
+  /** When the finding was opened, in ms since 1970. */
   readonly openedAt: number
   /** When the alert about the expiring hold was queued. */
   readonly remindedAt?: number
-  /** An acknowledged finding holds nothing. Its record stays, so that the same condition is not reported again. */
+  /**
+   * When the user acknowledged the finding, which releases its holds. The record stays, so that the same condition is
+   * not reported again.
+   */
   readonly acknowledgedAt?: number
 }
 

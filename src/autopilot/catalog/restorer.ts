@@ -12,7 +12,7 @@ export interface Restorer {
   restore(request: RestoreRequest, context: RestoreContext): Async<Restored>
   /** Returns the restore in place that can be undone next. Fails with `not-found`. Absent if restores cannot be undone. */
   lastRestore?(): Async<UndoableRestore>
-  /** Without a sandbox, a restore test restores to a folder and compares the files. */
+  /** Boots backups for restore tests. Without a sandbox, a restore test restores to a folder and compares the files. */
   readonly sandbox?: Sandbox
   /** True if the guest is defined on its hypervisor. Absent for files, and for Proxmox guests, which are found by VMID. */
   guestExists?(): Async<boolean>
@@ -21,7 +21,7 @@ export interface Restorer {
 export interface RestoreCapabilities {
   /** True if a backup can be restored to a folder on this machine. */
   readonly toFolder: boolean
-  /** True if a backup can be restored as a new guest next to the original. This is then the default. */
+  /** True if a backup can be restored as a new guest next to the original, which is then the default way to restore. */
   readonly asNewGuest: boolean
   /** True if the backups are tar archives, whose files can be listed and restored one by one. */
   readonly hasFiles: boolean
@@ -37,21 +37,27 @@ export interface RestoreTarget {
   readonly inPlace: boolean
   /** Absolute path of a folder on this machine. */
   readonly target?: string
-  /** Name of the new guest. By default, a deleted guest comes back as it was, and any other one as `NAME-restored`. */
+  /**
+   * Name of the new guest. By default, a deleted guest gets its old name, and a clone of an existing guest is called
+   * `NAME-restored`.
+   */
   readonly as?: string
   /** The only file or folder that a restore in place overwrites. */
   readonly part?: BackupPart
-  /** ID of an earlier restore in place. If it is set, that restore is undone, and the backup is not read. */
+  /** ID of an earlier restore in place to undo. No backup is read in that case. */
   readonly undo?: string
   /** Brings a guest back on a rebuilt cluster. `inPlace` must be false. */
   readonly recovery?: Recovery
 }
 
-/** Where a guest returns after a disaster. It stays stopped, and never replaces an existing guest. */
+/**
+ * The placement of a guest that is restored after a disaster. The guest stays stopped, and never replaces an existing
+ * guest.
+ */
 export interface Recovery {
   readonly vmid: number
   readonly node: string
-  /** New names by old name. Storages and bridges that are not listed keep their names. */
+  /** Maps old storage and bridge names to new ones. Names that are not listed stay the same. */
   readonly storages: Readonly<Record<string, string>>
   readonly bridges: Readonly<Record<string, string>>
   /** Configuration keys to drop, such as `usb0` or `mp1`. `lxc` stands for all raw LXC options. */
@@ -65,7 +71,7 @@ export interface UndoableRestore extends Pick<RestoreTarget, 'part'> {
 
 /** One file or folder, as the file list of a replica describes it. */
 export interface BackupPart extends Subtree {
-  /** Directories are not counted. */
+  /** Number of files, not counting directories. */
   readonly files: number
   readonly sizeBytes: number
 }
@@ -73,7 +79,10 @@ export interface BackupPart extends Subtree {
 /** A backup together with access to its data. */
 export interface BackupData {
   readonly backup: Backup
-  /** Contacts the destination, which a resumed restore may not need. Damage found while reading is recorded automatically. */
+  /**
+   * Opens the backup at its destination. A resumed restore may not need to call this. Damage found while reading is
+   * recorded automatically.
+   */
   open(): Async<Payload>
 }
 
@@ -87,55 +96,64 @@ export interface RestoreRequest extends BackupData, RestoreTarget {
 export interface RestorePlan {
   /** The JSON output of `--dry-run`. */
   readonly preview: object
-  /** The steps, for people. */
+  /** The steps of the restore, as text to display. */
   readonly text: string
   readonly warnings: readonly string[]
-  /** Set if data is overwritten. `name` has to be typed to confirm. */
+  /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }
 
 /** The state of a guest before it is overwritten. */
 export interface OriginalState {
   readonly wasRunning: boolean
-  /** The hypervisor's restore tasks that the guest already had. */
+  /** The hypervisor's restore tasks for this guest from before the current restore. */
   readonly tasks: readonly string[]
   /** True if an interrupted restore of another backup has already changed the guest. */
   readonly isPartial?: boolean
 }
 
-/** What an attempt records, so that the next attempt can continue. */
+/** The progress that a restore records, so that it can be resumed after an interruption. */
 export interface RestoreProgress {
-  /** Recorded before anything is overwritten. A restore of another backup that replaces this one inherits it. */
+  /**
+   * The state of the guest before anything was overwritten. If a restore of another backup supersedes this one, it
+   * inherits this state.
+   */
   readonly before?: OriginalState
-  /** Where the hypervisor keeps its temporary copy of the backup. The copy only exists once it is complete. */
+  /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
   readonly staged?: string
-  /** The result, recorded before the temporary copy is deleted. */
+  /** The result of the restore, recorded before the temporary copy of the backup is deleted. */
   readonly restored?: Restored
 }
 
 export interface RestoreContext {
-  /** True if no user is waiting. An interrupted restore that has changed nothing is then undone instead of completed. */
+  /**
+   * True if the restore runs unattended. An interrupted restore that has changed nothing is then undone instead of
+   * completed.
+   */
   readonly isScheduled: boolean
-  /** What earlier attempts recorded, including the last task passed to `onTask`. */
+  /** The progress of earlier attempts, including the last task passed to `onTask`. */
   readonly progress: RestoreProgress & {readonly task?: string}
-  /** Adds to the recorded progress. */
+  /** Merges new fields into the recorded progress of the restore. */
   onProgress(progress: RestoreProgress): void
   /** Called with the hypervisor's restore task as soon as it has started. */
   onTask(task: string): void
-  /** Decides how a guest is recovered, given the configuration in its archive. Without it, the request decides. */
+  /**
+   * Chooses the placement of a recovered guest from the configuration in its archive. By default, the placement in the
+   * request applies.
+   */
   readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
 }
 
 /** The result of a restore. Each source adds its own fields for scripts, as plain JSON. */
 export interface Restored {
-  /** What was restored and where, for people. */
+  /** A summary for the user of what was restored and where. */
   readonly summary: string
   /** The settings of a guest that did not come back as they were saved. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly string[]
 }
 
-/** `check-failed` always means that the replica is damaged. */
+/** The failure of a restore. The kind `check-failed` always means that the replica is damaged. */
 export interface RestoreFailure extends ReadFailure {
   /**
    * True if the original is now in neither its old nor its new state. False if it is certainly unchanged, even by earlier
@@ -146,9 +164,12 @@ export interface RestoreFailure extends ReadFailure {
 
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
-  /** Names the cluster or host. Sandboxes with the same scope list the same test guests. */
+  /** Identifies the cluster or host. Sandboxes with the same scope list the same test guests. */
   readonly scope: string
-  /** The form that the hypervisor restores without a transfer. Routine tests skip destinations that do not store it. */
+  /**
+   * The payload form that the hypervisor can restore without a transfer. Routine restore tests skip destinations that
+   * lack this form.
+   */
   readonly form: PayloadForm
   /** Lists the test guests that the selected runs have left behind. */
   list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
@@ -158,31 +179,35 @@ export interface Sandbox {
   restore(run: string, data: BackupData, baseline: Baseline): Async<TestGuest>
 }
 
-/** What the original guest shows about the behaviour to expect from its test guest. */
+/** Facts about the original guest that tell a restore test what to expect from the test guest. */
 export interface Baseline {
-  /** The systemd units that have also failed in the original, as `FAILED_UNITS` prints them. */
+  /** The systemd units that have failed in the original guest too, as `FAILED_UNITS` prints them. */
   readonly failedUnits: readonly string[]
   /** Why no program can run in the guest: `its guest agent is off`. */
   readonly silent?: string
   /**
-   * Absent if a shell runs in the original. `refused`: its guest agent answers, but runs no shell. `untried`: its guest agent
-   * answers, but the login may not use it. `unknown`: the original could not be asked, so a silent test guest proves nothing.
+   * Why no shell ran in the original guest; absent if one did. `refused`: the guest agent answers, but runs no shell.
+   * `untried`: the login may not use the guest agent. `unknown`: the original could not be queried, so an unresponsive
+   * test guest proves nothing.
    */
   readonly shell?: 'refused' | 'unknown' | 'untried'
-  /** Set if the login may not run programs in the original, so that its failed units are unknown. */
+  /** Set if the login may not run programs in the original guest, so that its failed systemd units are unknown. */
   readonly isForbidden?: true
 }
 
 export interface TestGuest {
   readonly name: string
-  /** For messages: `test-db (VM 900)`. */
+  /** The name of the test guest in messages, such as `test-db (VM 900)`. */
   readonly label: string
-  /** The devices, disks and folders of the host that the original has and this guest lacks, by their option names. */
+  /** Option names of the host devices, disks and folders that the original guest has and the test guest lacks. */
   readonly lacks?: readonly string[]
-  /** Fails with `refused` if the guest could still reach a network, a device or the data of others. */
+  /**
+   * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its
+   * own.
+   */
   isolate(): Async<void>
   start(): Async<void>
-  /** Watches a guest boot if no program can run in it, and describes what was seen. */
+  /** Observes the boot of a guest in which no program can run, and returns a description of the signs of life. */
   watch(signal: AbortSignal): Async<string>
   /** Runs a shell script in the guest, and returns its output. */
   execute(script: string): Async<string>

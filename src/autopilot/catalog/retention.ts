@@ -6,7 +6,9 @@ export interface RetentionRules {
   readonly retention: Retention
   readonly timeZone: string
   readonly holds: readonly Hold[]
-  /** Replicas with a later time come from a wrong clock. They are neither counted nor deleted. In ms since 1970. */
+  /**
+   * Replicas dated after this time (ms since 1970) come from a wrong clock. Retention neither counts nor deletes them.
+   */
   readonly until: number
 }
 
@@ -32,7 +34,10 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
     .map(({item}) => item.replica)
 }
 
-/** Returns the replicas of one target that a hold keeps: the held backup, and the newest earlier one unless that is usable here. */
+/**
+ * Returns the replicas of one target that holds keep: each held backup and, if that is not usable at this target, the
+ * newest earlier one.
+ */
 export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
   const same = replicas.filter(({receipt}) => receipt.run === hold.run)
   if (same.some((replica) => isUsable(assess(replica)))) return same

@@ -6,9 +6,12 @@ type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 
 /** Time that a scheduled backup may take before it counts as missed. */
 const GRACE_SECONDS = 6 * 3600
-/** How far back to search for the last two times of a schedule, in hours. Short spans come first, because each time costs a lookup. */
+/**
+ * How far back to search for the last two due times of a schedule, in hours. Short spans are tried first, because
+ * computing each due time is slow.
+ */
 const SEARCH_HOURS = [2, 2 * 24, 8 * 24, 40 * 24, 400 * 24]
-/** Every service needs the same few times of the schedules, so the latest results are kept. */
+/** Caches the recent due times of schedules, because every service asks for the same few. */
 // eslint-disable-next-line no-restricted-syntax -- it holds only results of a pure function
 const RECENT_TIMES = new Map<string, number>()
 const MAX_RECENT_TIMES = 100
@@ -27,13 +30,16 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Targe
   const {backup, schedule} = destination
   if (backup.maxAgeMs !== undefined) return Math.max(ofBackups, backup.maxAgeMs / 1000)
   if (schedule === undefined) return ofBackups
-  // A copy has the time of its backup, which was made before the copy was due.
+  // A copy is dated like its backup, which was made some time before the copy was due.
   const copiedAt = secondLastDue(schedule, settings.timeZone, now)
   const backedUpAt = recentTime(settings.backup.schedule, settings.timeZone, copiedAt - 1, 1)
   return Math.max(ofBackups, now / 1000 - backedUpAt)
 }
 
-/** Returns how long a destination may be offline as planned, in ms. Only copies with their own schedule or `max_age` may. */
+/**
+ * Returns how long a destination is expected to be offline, in ms. Only destinations with their own schedule or
+ * `max_age` get such an allowance.
+ */
 export function plannedOfflineMs(settings: Schedules, target: Target, now: number): number {
   const {backup, isPrimary, isSynced, schedule} = target.destination
   const isPlanned = !isPrimary && !isSynced && (schedule !== undefined || backup.maxAgeMs !== undefined)
@@ -46,12 +52,18 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
   return (nextScheduled(schedule, next, timeZone) ?? next) - next
 }
 
-/** Follows the actual times of the schedule, so that a backup on weekdays only is not too old on a Sunday. */
+/**
+ * Returns the second most recent due time of a schedule. Using actual due times keeps a weekday-only backup from being
+ * too old on Sunday.
+ */
 function secondLastDue(schedule: string, timeZone: string, now: number): number {
   return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)
 }
 
-/** Returns the last (`count` is 1) or an earlier time of a schedule up to `due`, in seconds since 1970; -Infinity if there is none. */
+/**
+ * Returns the `count`-th most recent due time of a schedule up to `due`, in seconds since 1970, or -Infinity if there
+ * is none.
+ */
 function recentTime(schedule: string, timeZone: string, due: number, count: number): number {
   if (!Number.isFinite(due)) return due
   const key = [schedule, timeZone, Math.floor(due), count].join('\n')

@@ -3,18 +3,18 @@ import type {Listed} from './destination.js'
 import type {Receipt, Replica} from './records.js'
 import {assess} from './verdict.js'
 
-export const UNSIGNED = 'has no signature of this computer, so it may have been changed'
+export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
 
 /** A replica as users see it in lists and choose it for a restore. */
 export interface Backup extends Receipt {
   readonly service: string
   /** `unverified`: not read yet, or rejected by an earlier version. `unknown`: nothing proves that the autopilot made it. */
   readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
-  /** Set if the backup is not one of this service: `another computer (attic)`, `former VM 101`. */
+  /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
   readonly from?: string
   /** Name of the destination, for a copy. */
   readonly place?: string
-  /** Set if it is only known that the repository is damaged. */
+  /** Set if the repository is damaged, but this backup may be unaffected. */
   readonly mayBeIntact?: true
   /** Set if the state is `unknown` for lack of a signature, and not because the destination named another origin. */
   readonly isUnsigned?: true
@@ -25,9 +25,9 @@ export interface Backup extends Receipt {
 }
 
 export interface BackupChoice {
-  /** The complete ID, or its short form. Default: the newest usable backup. */
+  /** The ID of the backup to choose, complete or shortened. Default: the newest usable backup. */
   readonly id?: string
-  /** Latest time of the backup, in ms since 1970. */
+  /** Considers only backups up to this time, in ms since 1970. */
   readonly before?: number
 }
 
@@ -36,7 +36,7 @@ export function shortBackupId(id: string): string {
   return /^[\da-f]{64}$/.test(id) ? id.slice(0, 8) : id
 }
 
-/** Describes a recorded replica; undefined if it is gone. */
+/** Describes a replica from the catalog as a `Backup`. Returns undefined if the replica is missing. */
 export function recordedBackup(service: string, replica: Replica): Backup | undefined {
   const {condition, isUncertain} = assess(replica)
   const backup = {...replica.receipt, service}
@@ -86,12 +86,18 @@ export function isTrusted(backup: Backup): boolean {
   return distrust(backup) === 0
 }
 
-/** True if nothing proves that the autopilot made a backup. Whoever can forge one can also damage its repository. */
+/**
+ * True if nothing proves that the autopilot made a backup. This includes damaged backups, because a forger can also
+ * damage the repository.
+ */
 export function isUnproven({isAlsoUnknown, state}: Backup): boolean {
   return state === 'unknown' || isAlsoUnknown === true
 }
 
-/** The replicas of one run have the same data, although a guest is backed up to each storage at a different time. */
+/**
+ * True if `backup` is newer than `other`. Replicas of one run are equally old, even if a guest was backed up to each
+ * storage at a different time.
+ */
 export function isNewer(backup: Receipt, other: Receipt): boolean {
   return backup.run !== other.run && backup.time > other.time
 }
@@ -106,7 +112,7 @@ function distrust({from, mayBeIntact, state, wasRejected}: Backup): number {
 }
 
 /**
- * Returns what a user should know about a backup before it is restored.
+ * Returns the warnings to show before a backup is restored.
  * @param askedPlace the destination that the user asked for
  */
 export function doubtsAbout(backup: Backup, now: number, askedPlace?: string): string[] {
@@ -119,6 +125,6 @@ export function doubtsAbout(backup: Backup, now: number, askedPlace?: string): s
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
   if (wasRejected) doubts.push(`${id} was incomplete when it was made`)
   if (isInFuture(time, now))
-    doubts.push(`${id} has a date in the future, so others may be newer; to choose one: --before WHEN`)
+    doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
   return doubts
 }

@@ -15,7 +15,9 @@ export interface Capturer {
    * @param batch checks with the same key may be answered from one request
    */
   check(batch?: object): Async<void>
-  /** Lists the data without reading it or running hooks. Absent if only a backup can tell its size. */
+  /**
+   * Lists the files without reading them or running hooks. Absent if the size of the data is known only after a backup.
+   */
   readonly survey?: () => Async<Survey>
   /** Returns why the `fileSet` of a capture will not work, if that can be known beforehand. Never fails. */
   whyNoFileSet?(): Promise<string | undefined>
@@ -29,17 +31,20 @@ export interface Capturer {
 export interface Survey {
   readonly sizeBytes: number
   readonly files: readonly SurveyedFile[]
-  /** Returns an archive of files from all over the data, with about `bytes` in them. It ends early if they are much larger. */
+  /**
+   * Returns a sample archive of about `bytes`, with files picked from all over the data. The archive ends early if the
+   * files are much larger than expected.
+   */
   sample(bytes: number): Sample
 }
 
 export interface SurveyedFile {
   readonly sizeBytes: number
-  /** ms since 1970 */
+  /** When the file last changed, in ms since 1970. */
   readonly changedAt: number
 }
 
-/** `read` returns the size of the file contents that it has passed to `sink`. */
+/** A sample of a service's files. `read` returns the size of the file contents that it passed to `sink`. */
 export interface Sample {
   read(sink: Sink): Async<number>
 }
@@ -53,7 +58,7 @@ export interface CaptureContext {
 }
 
 export interface Captured<T> {
-  /** The result of `use`. */
+  /** The value returned by the `use` callback of `capture`. */
   readonly value: T
   readonly components: readonly Component[]
   readonly warnings: readonly string[]
@@ -66,7 +71,7 @@ export interface BundleContent {
   /** The guests that the cluster has now, and those among them that a recovery would restore. */
   readonly vmids: {readonly existing: readonly number[]; readonly bundled: readonly number[]}
   readonly payload: Payload
-  /** Changes whenever the contents do. */
+  /** A digest that changes whenever the contents of the bundle change. */
   readonly digest: string
   /** The kinds of resources that the export of the cluster lacks. */
   readonly gaps: readonly Component[]
@@ -78,14 +83,14 @@ export interface Source extends Capturer, Restorer {}
 /** The data on a host that belongs to no service. */
 export interface UncoveredData {
   readonly host: string
-  /** Undefined if the host was not searched, or could not be read. */
+  /** The data on the host that no service backs up. Undefined if the host was not searched or could not be read. */
   readonly items: readonly UncoveredItem[] | undefined
 }
 
 export interface UncoveredItem {
-  /** `volume paperless_data` */
+  /** The name to display, such as `volume paperless_data`. */
   readonly title: string
-  /** The entry for `services:` in the config file that would cover it. */
+  /** The entry to add under `services:` in the config file to back up this data. */
   readonly line: string
 }
 
@@ -110,8 +115,8 @@ export interface Unrestorable {
   readonly name: string
   /** The settings that need root: `usb0, hostpci0`. */
   readonly settings: string
-  /** Why root is not available. */
+  /** Why the autopilot has no root access. */
   readonly reason: string
-  /** Set if root may be available after all, and the login could still restore the data as a new guest. */
+  /** Set if root access may exist after all, and the login could still restore the data as a new guest. */
   readonly isMinor?: true
 }

@@ -10,7 +10,7 @@ import type {Finding, Receipt} from './records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
 
-/** What was checked, where and when. */
+/** Records which check confirmed the state of a backup, at which destination and when. */
 export interface Evidence {
   readonly what: string
   readonly where?: string
@@ -22,7 +22,7 @@ export interface ServiceStatus {
   /** Current name of a guest that was renamed. */
   readonly guest?: string
   readonly type: string
-  /** `unknown` means that something could not be checked. */
+  /** The overall state of the service. `unknown` means that a check could not run. */
   readonly state: 'ok' | 'problem' | 'unknown'
   readonly evidence: readonly Evidence[]
   /** `off`: the service is configured without backups. `gone`: the guest was deleted, and its backups are kept. */
@@ -40,12 +40,12 @@ export interface ServiceStatus {
   readonly updates?: number
   /** Result of the last restore test, which may have been part of a drill. It stays `failed` until a test passes. */
   readonly restoreTest?: 'failed' | 'not-testable' | 'ok'
-  /** Why the last restore test could not run. This is not a problem of the backup. */
+  /** Why the last restore test could not run. This does not mean that the backup is faulty. */
   readonly notTestable?: string
   /** Time and duration of the last restore test that passed or failed. */
   readonly restoreTestedAt?: string
   readonly restoreSeconds?: number
-  /** Set if that test passed without starting the service or without checking one of its databases. */
+  /** Set if the last restore test passed without starting the service, or without checking one of its databases. */
   readonly restoreTestPartial?: true
   /** Result of the last health check. */
   readonly health?: HealthState
@@ -161,7 +161,9 @@ export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
   return state !== 'ok'
 }
 
-/** Returns the state of a backup for people. A backup can be intact and recent, and still lack a usable database. */
+/**
+ * Returns the state of a backup as shown to users. A backup can be intact and recent, and still lack a usable database.
+ */
 export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatus): string {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
@@ -211,18 +213,24 @@ function testResult(tested: ServiceStep | undefined, obstacle: string | undefine
   return obstacle === undefined ? tested && 'ok' : 'not-testable'
 }
 
-/** Such a restore has left the service stopped or half restored, and blocks its backups. */
+/**
+ * Describes an interrupted restore of a service, if there is one. It leaves the service stopped or half restored, and
+ * blocks its backups.
+ */
 function interruptedRestore(state: AutopilotState, name: string): string | undefined {
   const step = state.openRestores(name).find(({result}) => result?.['inPlace'] === true)
   if (step === undefined || state.busy().has(name)) return undefined
   return `its restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
 
-/** After a disaster only the copies may be left. The text is the same for all services, because one command solves it. */
+/**
+ * Describes a service whose backups survive only as copies, as after a disaster. The text names no service, because one
+ * command fixes all of them.
+ */
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
   const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
-  return `its backups are only in ${places.join(', ')}, and the primary destination has none. Connect or replace that, then run: homelab autopilot backup run`
+  return `its backups are only in ${places.join(', ')}, and the primary destination has none. Connect or replace the primary destination, then run: homelab autopilot backup run`
 }
 
 function stepProblem(step: ServiceStep | undefined): string | undefined {
@@ -260,7 +268,7 @@ function concerns(
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
-  // Without a subject, the missing access is that to the cluster itself.
+  // An `access-missing` finding without a subject concerns access to the cluster itself, not to particular guests.
   if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // The findings of a destination that was removed from the config file no longer apply.

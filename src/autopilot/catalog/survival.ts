@@ -1,7 +1,7 @@
 import {defined} from '../../domain/defined.js'
 import {isLost, type Location} from '../settings/location.js'
 
-/** What would be left of a service after a loss. */
+/** The predicted outcome for one service if a location is lost. */
 export interface Survivor {
   readonly service: string
   /** `ok`: the service or a recently seen backup survives. `unknown`: something could not be checked. */
@@ -19,16 +19,16 @@ export interface Survivor {
 /** The newest intact replica of a service at one destination. */
 export interface LocatedReplica {
   readonly destination: string
-  /** ms since 1970 */
+  /** Time of the backup, in ms since 1970. */
   readonly time: number
   readonly location: Location
-  /** Where its password or encryption key is kept, if no recovery kit has it. */
+  /** Where the replica's password or encryption key is kept, unless a recovery kit contains it. */
   readonly keyLocation?: Location
   /** Why it is not certain that the replica still exists. */
   readonly unseen?: string
 }
 
-/** Where a service and its backups are. */
+/** The locations of a service and of its backups. */
 export interface Placement {
   readonly service: string
   readonly location: Location
@@ -38,7 +38,7 @@ export interface Placement {
 }
 
 /**
- * Decides what would be left of a service.
+ * Predicts whether a service or one of its backups would survive a disaster.
  * @param lost everything that is lost together: machines, storages, destinations or `home`
  * @param now ms since 1970
  */
@@ -74,7 +74,7 @@ export function singlePointOfLoss(service: Location, backups: readonly Location[
   return service.with.find((name) => backups.every((backup) => isLost(backup, name)))
 }
 
-/** Returns the location of something that is lost as soon as any of these locations is. */
+/** Combines several locations into one that counts as lost if any of them is lost. */
 export function lostWithAny(locations: readonly Location[]): Location {
   return {
     with: [...new Set(locations.flatMap((location) => location.with))],

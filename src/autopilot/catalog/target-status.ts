@@ -12,7 +12,7 @@ export interface TargetStatus {
   readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown' | 'unverified'
   /** The newest usable replica. */
   readonly newest?: Receipt | undefined
-  /** Its age. Absent if its date is in the future. */
+  /** Age of the newest usable replica. Absent if its date is in the future. */
   readonly ageSeconds?: number | undefined
   /** True if the newest usable replica is too old, or if there has been none for too long. */
   readonly isOverdue: boolean
@@ -49,7 +49,8 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
       return {...facts, state: 'unknown', reason: `the newest one ${UNSIGNED}`}
-    // Only an arriving copy shows that the sync job of a backup server exists.
+    // A synced destination without a copy is `unknown`, because only an arriving copy proves that the backup server's
+    // sync job exists.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
     return {...facts, state: mayExist ? 'unknown' : 'missing', reason: scan?.failure?.message}
   }

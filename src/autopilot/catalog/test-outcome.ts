@@ -8,7 +8,7 @@ import type {AutopilotState, ServiceStep} from '../state/state.js'
 const NOT_TESTABLE = 'not-testable'
 export const NOT_TESTABLE_PREFIX = 'not testable: '
 
-/** Failure kinds that describe the login, the cluster or this machine, whatever the backup contains. */
+/** Failure kinds caused by the login, the cluster or this machine. They say nothing about the backup under test. */
 const ABOUT_ENVIRONMENT: ReadonlySet<unknown> = new Set<Failure['kind']>([
   'authentication',
   'certificate-changed',
@@ -30,7 +30,10 @@ const ABOUT_ENVIRONMENT: ReadonlySet<unknown> = new Set<Failure['kind']>([
   'vmid-conflict',
 ])
 
-/** Marks a failure as saying nothing about the backup. An outage keeps its reason, so that the test is retried. */
+/**
+ * Marks the failure of a restore test as unrelated to the backup. An outage keeps its original reason, so that the test
+ * is retried.
+ */
 export function notTestable(failed: Failure): Failure {
   return isAway(failed) ? failed : {...failed, details: {...failed.details, reason: NOT_TESTABLE}}
 }

@@ -1,10 +1,10 @@
 import type {Damage, Measurement, Observation, Receipt, Replica} from './records.js'
 
 /**
- * What the observations say about the stored data.
+ * The condition of a replica's data, as derived from its observations.
  * - `unread`: found at the destination, but not read since the state database was created.
- * - `changed`: someone has written to it, or it was gone for a while, since it was last read.
- * - `rejected`: readable, but a version from before the catalog found it incomplete.
+ * - `changed`: modified or temporarily missing since it was last read.
+ * - `rejected`: readable, but an old version of homelab without a catalog found it incomplete.
  */
 export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'rejected' | 'unread'
 
@@ -14,7 +14,7 @@ export interface Assessment {
   readonly reason?: string
   /** Set if the replica is in a damaged repository, but may itself be intact. */
   readonly isUncertain?: true
-  /** True if the destination shows something that only a read can settle. */
+  /** True if the replica must be read to find out whether it is intact. */
   readonly needsRead: boolean
   /** When the replica was last read, in ms since 1970; 0 for never. */
   readonly readAt: number
@@ -27,11 +27,12 @@ export interface Verdict extends Assessment {
   readonly evidence: readonly Observation[]
 }
 
-/** A replica that was last seen longer ago may no longer exist. The daemon scans four times an hour. */
+/** A replica that was last seen longer ago than this may no longer exist. The daemon scans four times an hour. */
 const MAX_SCAN_AGE_MS = 3_600_000
 
 /**
- * Decides the state of a replica. Nothing else does, so that status, alerts, retention and restores always agree.
+ * Decides the state of a replica. This is the only function that does, so that status, alerts, retention and restores
+ * always agree.
  * @param offlineMs how long the destination may be offline as planned, such as a USB disk that is connected once a week
  */
 export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
@@ -52,7 +53,10 @@ export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
   return condition === 'intact' || condition === 'unread' || condition === 'changed'
 }
 
-/** The part of the verdict that does not depend on the time. A damaged replica recovers only by a read that matches its receipt. */
+/**
+ * Derives the condition of a replica from its observations, regardless of their age. Only a read that matches the
+ * receipt clears damage.
+ */
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
     condition: 'unread',
@@ -91,7 +95,10 @@ export function assess({observations, receipt}: Replica): Assessment {
   return {...data, condition: 'rejected', reason: `${receipt.id} was incomplete when it was made`}
 }
 
-/** Returns the newest replica on which an incremental backup may build. It must not be older than a discovery of wrong contents. */
+/**
+ * Returns the newest replica that may be the parent of an incremental backup. Replicas from before wrong contents were
+ * discovered do not qualify.
+ */
 export function soundParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
   const since = Math.max(0, ...assessed.map(({assessment}) => wrongContentsFoundAt(assessment) ?? 0))

@@ -15,7 +15,7 @@ const LIST = String.raw`printf '%s\0' "$(date +%s)"
 xargs -0 sh -c 'find -H "$@" -type f -size +0 -printf "%H\0%C@ %s %i %P\0" 2>/dev/null; true' sh`
 
 export interface Activity {
-  /** Changes whenever a file of the database does. Empty if it has no files. */
+  /** A value that changes whenever a file of the database changes. Empty if the database has no files. */
   readonly fingerprint: string
   readonly sizeBytes: number
   readonly isIdle: boolean
@@ -28,7 +28,10 @@ export function filesOf({engine, path}: Database): string[] {
   return engine === 'sqlite' ? [path, ...JOURNALS.map((suffix) => path + suffix)] : [path]
 }
 
-/** Returns a function that tells the state in which the files of each database were when this was called. */
+/**
+ * Takes a snapshot of the file states of databases, and returns a function that looks up one database in it. Fails like
+ * `Shell.run`.
+ */
 export function readActivity(databases: readonly Database[], host: Shell): Async<(database: Database) => Activity> {
   const input = databases.flatMap((database) => filesOf(database).map((file) => `${file}\0`)).join('')
   return (input === '' ? okAsync('') : host.run(LIST, {input})).map((text) => {

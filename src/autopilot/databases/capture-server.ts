@@ -16,7 +16,7 @@ export function dumpFolder({engine, name}: Database): string {
   return `${METADATA_FOLDER}/${DUMPS}/${engine}-${label.slice(0, 40)}-${hash}`
 }
 
-/** Writes the dump of a server to the stage. If that fails, nothing of it stays there. */
+/** Writes the dump of a database server to the staging folder. If that fails, the partial dump is removed. */
 export function captureDump(database: Database, session: Session, {folder, host}: Stage): Async<Outcome> {
   const {declared, engine, name, path} = database
   const {connection, container, user} = session
@@ -35,6 +35,9 @@ export function captureDump(database: Database, session: Session, {folder, host}
     const outcome: Outcome = {database, method: 'dump', dump, tables}
     if (skipped.length === 0 || declared?.database !== undefined) return ok(outcome)
     const problem = `the login may not read ${skipped.join(', ')}`
-    return ok({...outcome, problem: {problem, remedy: 'Add a login that may under databases in the config file'}})
+    return ok({
+      ...outcome,
+      problem: {problem, remedy: 'Under databases in the config file, set a login that may read them'},
+    })
   })
 }

@@ -12,9 +12,9 @@ const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
 const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$suffix" ] || echo "$suffix"; done`
 
 /**
- * Moves a copy and its journals to their place on the stage, with the owner and mode of the original, and prints their suffixes. The
- * program of a container may have made them, so only regular files are accepted.
- * $1: folder with the copy, $2: the original, $3: its place on the stage
+ * Shell script that moves a database copy and its journals into the staging folder, with the owner and mode of the
+ * original, and prints their suffixes. A container may have written them, so only regular files are accepted.
+ * $1: folder with the copy, $2: the original, $3: its path in the staging folder
  */
 const PLACE = `mkdir -p -- "\${3%/*}" || exit
 for suffix in '' ${JOURNALS.join(' ')}; do
@@ -28,7 +28,10 @@ done`
 /** Succeeds if the database `$1` has no WAL file on the host, but one with data as `$2` inside a container. */
 const HAS_HIDDEN_WAL = `[ ! -s "$1-wal" ] && [ "$(docker cp "$2-wal" - | tar -xOf - | head -c 1 | wc -c)" = 1 ]`
 
-/** Gives a problem to each database that a container has mounted as a single file, so that its WAL file is not on the host. */
+/**
+ * Reports a problem for each SQLite database that a container mounts as a single file, so that its WAL file is not on
+ * the host. Fails like `writableMounts`.
+ */
 export function reportHiddenWals(outcomes: readonly Outcome[], host: Shell): Async<Outcome[]> {
   const isSqlite = ({database, problem}: Outcome): boolean => database.engine === 'sqlite' && problem === undefined
   return safeTry(async function* () {
@@ -55,19 +58,24 @@ export function captureSqlite(database: Database, path: string, stage: Stage): A
     yield* host.run(EMPTY_FOLDER, {args: [work]})
     const checked = await withSqliteTool(path, work, host, (shell, file) => copyAndCheck(file, work, shell))
     const placed = await checked.asyncAndThen(() => host.run(PLACE, {args: [work, path, folder + path]}))
-    // A copy that has failed for lack of space must not take it from the next one.
+    // Delete the failed copy, so that it does not use up the space that the next one needs.
     await host.run('rm -rf -- "$1"', {args: [work]})
     const suffixes = (yield* placed).match(/(?<=^suffix).*$/gm) ?? []
     const staged = suffixes.map((suffix) => path + suffix)
     return ok({...outcomeOf(database, yield* checked, stage), method: 'copy' as const, staged})
   }).mapErr((failed) =>
     failed.message.endsWith('sqlite3 is not installed')
-      ? failure('not-supported', 'sqlite3 is not installed', {hint: 'Install it on that host: apt install sqlite3'})
+      ? failure('not-supported', 'sqlite3 is not installed', {
+          hint: 'Install sqlite3 on the host of the service: apt install sqlite3',
+        })
       : failed,
   )
 }
 
-/** Checks a database that nothing has written to for days, where it is. */
+/**
+ * Checks an SQLite database in place, without a copy, because nothing has written to it for days. Fails like
+ * `Shell.run`.
+ */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): Async<Outcome> {
   return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
     outcomeOf(database, check, stage),
@@ -78,13 +86,14 @@ function copyAndCheck(file: string, work: string, shell: Shell): Async<SqliteChe
   return safeTry(async function* () {
     yield* copySqlite(file, work, shell)
     const journals = yield* shell.run(LIST_JOURNALS, {args: [work]})
-    // Applying a rollback journal would delete any file that it names as its super-journal.
+    // Skip the check if there is a rollback journal. Applying it would delete any file that it names as its
+    // super-journal.
     if (journals.includes('-journal')) return ok(undefined)
     return checkSqlite(`${work}/copy`, {isQuick: true, mergesWal: journals !== ''}, shell)
   })
 }
 
-/** Uses the programs of the host if it has any. Otherwise, the image of the application may have sqlite3. */
+/** Runs work with the host's SQLite tools, or else with sqlite3 from the application's image. */
 function withSqliteTool<T>(
   path: string,
   work: string,
@@ -98,13 +107,13 @@ function withSqliteTool<T>(
     const inContainer = withScratchContainer({key: work, image: writer.image, mounts}, host, (id) =>
       use(containerShell(host, id, '0:0', path), path),
     )
-    // The image may not even have a shell.
+    // Fall back to the host, because the image may not even have a shell.
     return inContainer.orElse(() => host.run(EMPTY_FOLDER, {args: [work]}).andThen(() => use(host, path)))
   })
 }
 
 function outcomeOf(database: Database, check: SqliteCheck | undefined, {service}: Stage): Outcome {
   if (check?.damage === undefined) return {database, method: 'files', ...(check && {tables: check.tables})}
-  const remedy = `Repair it, or restore it from an earlier backup of ${service.name}`
+  const remedy = `Repair the database, or restore it from an earlier backup of ${service.name}`
   return {database, method: 'files', problem: {problem: `the SQLite database is damaged: ${check.damage}`, remedy}}
 }

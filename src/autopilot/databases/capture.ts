@@ -14,9 +14,9 @@ import {interruptionOf, whileInterrupted} from './interruption.js'
 import {engineOf} from './list.js'
 import {remedyFor, type Outcome, type Stage} from './outcome.js'
 
-/** Reads files into the page cache while their database still runs, which shortens the interruption. */
+/** Shell script that reads files into the page cache while their database still runs, which shortens its pause. */
 const READ_AHEAD = 'find -H "$@" -type f -exec cat -- {} + >/dev/null 2>&1; true'
-/** Copies files and directories to the stage, and prints those that exist. $1: folder of the stage */
+/** Shell script that copies files and directories to the staging folder $1, and prints those that exist. */
 const COPY = `stage=$1; shift
 for path; do
   [ -e "$path" ] || continue
@@ -33,8 +33,9 @@ export interface CaptureOptions {
 }
 
 /**
- * Captures each database with the best method that works: its own tools, then an interruption if the service allows one. The rest
- * have the method `files`, and `watchFiles` tells whether that was safe. A database that cannot be captured does not fail the backup.
+ * Captures each database with the best method that works: its own tools, or else pausing or stopping it if the service
+ * allows that. The others are read as plain files, and `watchFiles` checks whether that was safe. A database that
+ * cannot be captured does not fail the backup.
  */
 export function captureDatabases(
   databases: readonly Database[],
@@ -58,8 +59,8 @@ export function captureDatabases(
 }
 
 /**
- * Records the state of the databases that are read like other files. Returns the step to run after they were read, which gives a
- * problem to each one that has changed.
+ * Records the state of the databases that are read as plain files. Returns a step to run after the backup, which
+ * reports a problem for each database that has changed. Both fail like `Shell.run`.
  */
 export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage): Async<() => Async<Outcome[]>> {
   const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
@@ -100,7 +101,7 @@ function withOwnTools(
   const plain: Outcome = {database, method: 'files'}
   if (engine === 'sqlite' && path !== undefined) {
     if (!activity.isIdle) return captureSqlite(database, path, stage)
-    // The backups of the days after its last change have checked it.
+    // An idle database needs no new check if an earlier backup has checked it since its last change.
     const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
     return isChecked || activity.hasJournal ? okAsync(plain) : checkIdleSqlite(database, path, stage)
   }
@@ -118,7 +119,10 @@ function withOwnTools(
   )
 }
 
-/** A server that cannot be reached may be stopped, and its files are then safe to read. */
+/**
+ * Decides how to capture a database server that cannot be reached. It may be stopped, and its files are then safe to
+ * read.
+ */
 function withoutTools(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
 }
@@ -134,7 +138,10 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Outcome
   return engine === 'other' || !isIdle
 }
 
-/** Copies the files of all these databases to the stage in one interruption. Returns the outcomes that this changes. */
+/**
+ * Copies the files of these databases to the staging folder during a single pause or stop. Returns the updated
+ * outcomes.
+ */
 function duringInterruption(
   outcomes: readonly Outcome[],
   stage: Stage,

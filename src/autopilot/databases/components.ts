@@ -5,12 +5,12 @@ import {engineOf, titleOf} from './list.js'
 import {totalsOf, type Manifest} from './manifest.js'
 import type {Outcome} from './outcome.js'
 
-/** A browser profile alone has hundreds of SQLite databases, and a receipt has to stay small. */
+/** Limits the SQLite components to keep receipts small. A browser profile alone has hundreds of SQLite databases. */
 const MAX_SQLITE_COMPONENTS = 20
 
 /**
- * Returns the components of the databases in a backup. A server is named by engine and path, so that it is missed if its directory
- * is still there but holds no database any more.
+ * Returns the components for the databases in a backup. A server's name includes its engine and path, so that it is
+ * reported as missing if its directory remains but no longer holds a database.
  * @param isRequired true for an SQLite database that the user has named. Others may be deleted like any file.
  */
 export function databaseComponents(
@@ -33,14 +33,17 @@ export function databaseComponents(
   return components.filter((component) => !dropped.has(component))
 }
 
-/** A data directory whose server has never been seen running is an old copy or a base backup, which may be deleted like any folder. */
+/**
+ * True for a data directory whose server was never seen running. It is an old copy or a base backup, and may be deleted
+ * like any folder.
+ */
 function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
   const hasDumps = engineOf(database.engine)?.dumper !== undefined
   const isKnown = database.declared !== undefined || previous.some(({name}) => name === titleOf(database))
   return hasDumps && method === 'files' && problem === undefined && !isKnown
 }
 
-/** Returns what a restore has to know about the databases, or undefined if there is nothing. */
+/** Returns the manifest that a restore needs to load the databases, or undefined if none is needed. */
 export function manifestOf(outcomes: readonly Outcome[]): Manifest | undefined {
   const dumps = outcomes.flatMap(({dump}) => dump ?? [])
   const sqlite = outcomes.flatMap(({database, method, tables}) =>
@@ -49,7 +52,7 @@ export function manifestOf(outcomes: readonly Outcome[]): Manifest | undefined {
   return dumps.length + sqlite.length === 0 ? undefined : {dumps, sqlite}
 }
 
-/** Returns the originals that are left out of the backup, because a dump or a copy stands in for them. */
+/** Returns the original database files to omit from the backup, because a dump or a copy replaces them. */
 export function replacedFiles(outcomes: readonly Outcome[]): string[] {
   return outcomes.flatMap(({database, method, staged = []}) => {
     if (method === 'files') return []

@@ -8,11 +8,11 @@ import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 
-/** Prints the owner of `$1`, and then the user who asks. */
+/** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
 const DIGEST = `docker image inspect --format '{{range .RepoDigests}}{{println .}}{{end}}' -- "$1" | head -n 1`
 
-/** A login to a server, and what a restore has to know about the place where it runs. */
+/** A connection to a database server, and the details about its environment that a restore needs. */
 export interface Session extends Pick<StoredDump, 'container' | 'user'> {
   readonly connection: Connection
   /** Name of the server's container. */
@@ -48,7 +48,7 @@ export function withSession<T>(
   function inContainer({id, image: imageId, name: containerName}: Writer, inside: string): Async<Session> {
     return safeTry(async function* () {
       const asRoot = containerShell(host, id, '0:0', inside)
-      // Without its capabilities, root may be unable to reach the directory, and only the container's own user can.
+      // Try the container's default user too. Without its capabilities, root may be unable to reach the data directory.
       const asDefault = containerShell(host, id, '', inside)
       const printed = yield* firstSuccess([asRoot, asDefault].map((shell) => () => shell.run(OWNER, {args: [inside]})))
       const user = userOf(printed)
@@ -83,7 +83,7 @@ export function userShell(host: Shell, user: string, dataPath: string, wrapper: 
   return new Shell(host.programs, host.host, dataPath, [...clean, ...wrapper, ...asUser])
 }
 
-/** A container may print anything. */
+/** Validates a `UID:GID` that a container printed, since its output is untrusted. */
 function userOf(printed: string): string {
   return /^\d+:\d+/.exec(printed)?.[0] ?? '0:0'
 }

@@ -9,16 +9,24 @@ import {isWithin} from '../programs/paths.js'
 import {failureOfProgram} from '../programs/program.js'
 import {Shell, watchOutput} from './shell.js'
 
-/** A container that ends between the two commands is skipped. Without Docker, or without access to it, there are no containers. */
+/**
+ * Shell script that describes the running containers. It skips a container that exits meanwhile, and prints nothing if
+ * Docker is unavailable.
+ */
 const RUNNING = `ids=$(docker ps --quiet 2>/dev/null) && [ -n "$ids" ] || exit 0
 docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
 
-/** Prints a line with the device and inode of each path. They are equal even if links or bind mounts give it another name. */
+/**
+ * Shell script that prints the device and inode of each path. These identify a file even through links and bind mounts.
+ */
 const IDENTIFY = 'for path; do stat -L -c %d:%i -- "$path" 2>/dev/null || echo; done'
 
-/** The label of the containers that the autopilot starts for a moment. */
+/** The label of the temporary containers that the autopilot starts. */
 export const SCRATCH_LABEL = 'homelab.scratch'
-/** The container ends with its input, and so also if the autopilot is killed. Until then, the shell reaps orphaned processes. */
+/**
+ * The command of a temporary container. It exits when stdin closes, and so also if the autopilot is killed. Until then,
+ * the shell reaps orphaned processes.
+ */
 const WAIT = 'echo ready; cat >/dev/null; exit'
 
 const runningSchema = z.array(
@@ -41,7 +49,7 @@ export interface Writer {
   readonly isPaused: boolean
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean
-  /** The path inside the container. Absent if the container mounts only something below it. */
+  /** The path inside the container. Absent if the container mounts only a subfolder or file below the path. */
   readonly path?: string
   /** The mounted directory or file on the host. */
   readonly source: string
@@ -53,7 +61,7 @@ interface Mount {
   readonly Destination: string
 }
 
-/** Returns the mounts through which running containers can write to their host. */
+/** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */
 export function writableMounts(host: Shell): Async<Mount[]> {
   return host
     .run(RUNNING)
@@ -65,13 +73,16 @@ export function writableMounts(host: Shell): Async<Mount[]> {
     )
 }
 
-/** Returns the running containers that can write to a path, the one with the closest mount first. */
+/**
+ * Returns the running containers that can write to a path, the one with the closest mount first. Fails like
+ * `Shell.run`.
+ */
 export function writersOf(path: string, host: Shell): Async<Writer[]> {
   return safeTry(async function* () {
     const mounts = yield* writableMounts(host)
     if (mounts.length === 0) return ok([])
 
-    // Containers that mount the root directory watch the host. They do not own its databases.
+    // Ignore containers that mount the root directory. They monitor the host, and do not own its databases.
     const ancestors: string[] = []
     for (let ancestor = path; ancestor !== '/'; ancestor = posix.dirname(ancestor)) ancestors.push(ancestor)
     const args = [...ancestors, ...mounts.map(({Source}) => Source)]
@@ -93,24 +104,31 @@ function closeness({path, source}: Writer): number {
   return path === undefined ? 0 : source.length
 }
 
-/** @param user `UID:GID` inside the container */
+/**
+ * Returns a shell that runs scripts inside a container.
+ * @param user `UID:GID` inside the container
+ */
 export function containerShell(host: Shell, id: string, user: string, dataPath: string | undefined): Shell {
   return new Shell(host.programs, host.host, dataPath, ['docker', 'exec', '--interactive', `--user=${user}`, id])
 }
 
 export interface Scratch {
-  /** Containers with the same key replace each other, so that a repeated step removes what a killed one has left. */
+  /**
+   * Identifies the container. A new container replaces one with the same key, so that a repeated step cleans up after a
+   * killed one.
+   */
   readonly key: string
   readonly image: string
   /** Paths inside the container by their path on the host. */
   readonly mounts?: ReadonlyMap<string, string>
-  /** Default: no network. */
+  /** Connects the container to the host's network. By default, it has no network. */
   readonly usesHostNetwork?: boolean
 }
 
 /**
- * Starts a container of an image without its entrypoint, passes its ID to `use`, and removes it afterwards. Only its root user has
- * any privileges, and only over the mounted files.
+ * Starts a container of an image without its entrypoint, passes its ID to `use`, and removes it afterwards. Only its
+ * root user has any privileges, and only over the mounted files. Fails with `task-failed` if the container does not
+ * start, or with the failure of `use`.
  */
 export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id: string) => Async<T>): Async<T> {
   const {image, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
@@ -148,7 +166,7 @@ export function withScratchContainer<T>(scratch: Scratch, host: Shell, use: (id:
   })
 }
 
-/** Never fails. */
+/** Removes a temporary container. Never fails. */
 export function removeScratchContainer(key: string, host: Shell): Async<unknown> {
   return host.run('docker rm --force --volumes "$1"', {args: [scratchName(key)]}).orElse(() => okAsync(''))
 }

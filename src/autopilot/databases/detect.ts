@@ -11,7 +11,7 @@ import type {DeclaredDatabase} from '../settings/database.js'
 import type {Database} from './engine.js'
 import {ENGINES} from './list.js'
 
-/** How many paths one command names. */
+/** Maximum number of paths in one command. */
 const MAX_NAMES = 500
 
 const engineCases = ENGINES.map(
@@ -49,9 +49,15 @@ const EXISTING = `for path; do [ -L "$path" ] || [ ! -s "$path" ] || printf '%s\
 export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined
   readonly declared?: readonly DeclaredDatabase[] | undefined
-  /** Name of files that are SQLite databases even without the header, which encrypted ones lack. No pattern excludes them. */
+  /**
+   * A file name that always counts as an SQLite database, even without the header, which encrypted databases lack.
+   * Exclude patterns do not apply to it.
+   */
   readonly sqliteName?: string | undefined
-  /** The SQLite databases of the previous backup. One that has lost its header is damaged, and must not become an ordinary file. */
+  /**
+   * The SQLite databases of the previous backup. If one has lost its header, it is damaged, and must not be treated as
+   * an ordinary file.
+   */
   readonly knownFiles?: readonly string[]
 }
 

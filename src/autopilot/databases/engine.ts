@@ -14,13 +14,13 @@ export interface Database {
   readonly declared?: DeclaredDatabase
 }
 
-/** The number of rows by table. Names are qualified as the engine needs it: `immich.public.assets`. */
+/** The number of rows by table. Table names are qualified as the engine requires, such as `immich.public.assets`. */
 export type RowCounts = Readonly<Record<string, number>>
 
 /** Describes a dump. It is stored in the backup, so it is untrusted when it is read again. */
 export interface DumpContents {
   readonly tables: RowCounts
-  /** What the engine needs to recreate the server, such as its version and locale. */
+  /** The settings that the engine needs to recreate the server, such as its version and locale. */
   readonly settings: Readonly<Record<string, string>>
   /** Databases of the server that are not in the dump, because the login may not read them. */
   readonly skipped?: readonly string[]
@@ -52,15 +52,15 @@ export interface Connection {
   dump(folder: string): Async<DumpContents>
 }
 
-/** An engine that keeps its data in a directory. Each one is a file that is named in `list.ts`. */
+/** A database engine that keeps its data in a directory. Each engine is one file, registered in `list.ts`. */
 export interface Engine {
   readonly name: EngineName
-  /** `PostgreSQL` */
+  /** The display name, such as `PostgreSQL`. */
   readonly title: string
-  /** Names of files of which every data directory has one at its top level. */
+  /** File names that identify a data directory. Every data directory has at least one of them at its top level. */
   readonly markers: readonly string[]
   /** Shell condition that confirms that the directory `$1`, which contains a marker, is a data directory. */
   readonly isDataDirectory: string
-  /** Absent if the engine can be captured only by interrupting it. */
+  /** The dump tools. Absent if the engine can be captured only by pausing or stopping it. */
   readonly dumper?: Dumper
 }

@@ -8,8 +8,8 @@ import {titleOf} from './list.js'
 import {Shell} from './shell.js'
 
 /**
- * Prints the inode of every file that another process than the autopilot has open. A process in a container sees other paths, but
- * the same inodes. A dead network mount would block the search for ever.
+ * Shell script that prints the inode of every file that a process other than the autopilot has open. A process in a
+ * container sees other paths, but the same inodes. A dead network mount would block the search forever.
  */
 const OPEN_FILES = String.raw`{
   timeout 20 find -L /proc/[0-9]*/fd -maxdepth 1 -printf '%D:%i %p\n'
@@ -18,7 +18,10 @@ const OPEN_FILES = String.raw`{
 /** Prints the inodes of each path on stdin and of the files directly in it. */
 const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
 
-/** Fails with `refused` if a process has a database among the files open. It would go on using the replaced files. */
+/**
+ * Fails with `refused` if a process has one of the databases among these files open. After a restore, it would keep
+ * using the replaced files.
+ */
 export function checkNotInUse(search: Search, programs: Programs): Async<void> {
   const host = new Shell(programs, search.host, undefined)
   return findDatabases(search, programs).andThen((databases) => checkClosed(databases, host))

@@ -21,7 +21,7 @@ const COMMANDS = {
   },
 } as const
 
-/** The programs that use some files. */
+/** The containers or systemd unit to pause or stop while their files are copied. */
 export interface Interruption {
   readonly consistency: Consistency
   readonly kind: 'containers' | 'unit'
@@ -29,7 +29,10 @@ export interface Interruption {
   readonly targets: readonly string[]
 }
 
-/** Returns how the writers of some files are interrupted, or undefined if the service does not allow it or none is known. */
+/**
+ * Returns how to pause or stop the programs that write to some files. Undefined if the service does not allow that, or
+ * no writer is known.
+ */
 export function interruptionOf(
   {consistency, unit}: Pick<ServiceSettings, 'consistency' | 'unit'>,
   writers: readonly Writer[],

@@ -12,7 +12,10 @@ import {Shell} from './shell.js'
 
 export const NOBODY = '65534:65534'
 
-/** Prints the entries of the directory, which a mount point may have. */
+/**
+ * Shell script that creates an empty data directory. It allows and prints `lost+found` and the folder for displaced
+ * files.
+ */
 const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
 [ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
 ls -A -- "$1"`
@@ -20,7 +23,10 @@ const SUBDIRECTORY = '.homelab-loading'
 const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
 chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
 const HAND_OVER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
-/** A container may run with a user ID that its image does not know, but initdb needs a name for it. $1: `UID:GID` */
+/**
+ * Shell script that gives the user `$1` (`UID:GID`) a name. A container may run with an ID that its image does not
+ * know, but initdb needs a name.
+ */
 const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
 /** Prints the ID of the image `$1`, or of the one that can be pulled as `$2`. */
 const FIND_IMAGE = `id_of() { docker image inspect --format '{{.Id}}' -- "$1" 2>/dev/null; }
@@ -29,9 +35,9 @@ id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
 /** A dump that is ready to be loaded on a host. */
 export interface Load {
   readonly dump: StoredDump
-  /** The folder with its files. */
+  /** The folder with the files of the dump. */
   readonly folder: string
-  /** Absent if the programs of the host load it. */
+  /** The image whose programs load the dump. Absent if the host's programs load it. */
   readonly image?: string | undefined
 }
 
@@ -53,12 +59,16 @@ export function imageFor(
     )
 }
 
-/** Creates a data directory from a dump, for the user that the server had. The directory must be missing or empty. */
+/**
+ * Creates a data directory from a dump, owned by the server's original user. The directory must be missing or empty.
+ * Fails like `Dumper.load` and `Shell.run`.
+ */
 export function loadInto(load: Load, directory: string, host: Shell): Async<string> {
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
-    // The programs that create a data directory accept only an empty one.
+    // The directory has entries such as `lost+found`, so load into a subdirectory: the engines accept only an empty
+    // one.
     const inner = `${directory}/${SUBDIRECTORY}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
     const summary = yield* loadIntoEmpty(load, inner, directory, host)
@@ -67,7 +77,10 @@ export function loadInto(load: Load, directory: string, host: Shell): Async<stri
   })
 }
 
-/** @param key identifies the scratch container */
+/**
+ * Loads a dump into an empty data directory.
+ * @param key identifies the temporary container
+ */
 function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: string, host: Shell): Async<string> {
   const {container, user = NOBODY} = dump
   return safeTry(async function* () {

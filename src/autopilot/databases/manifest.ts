@@ -23,7 +23,10 @@ const dumpSchema = z.object({
   folder: matching(/^\w[\w.-]*$/),
   /** `UID:GID` of the data directory, as the server saw it. */
   user: z.optional(matching(/^\d+:\d+$/)),
-  /** Absent if the programs of the host made the dump. `path` is the data directory inside the container. */
+  /**
+   * The container that made the dump; absent if the host's programs did. `path` is the data directory inside the
+   * container.
+   */
   container: z.optional(z.object({image: imageName, digest: z.optional(imageName), path: z.optional(absolutePath)})),
   contents: z.object({tables: rowCounts, settings: z.record(z.string(), z.string())}),
 })

@@ -7,7 +7,7 @@ import {interruptionOf} from './interruption.js'
 import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
-/** Where the databases of one backup are captured. */
+/** The staging area in which the databases of one backup are captured. */
 export interface Stage {
   readonly service: ServiceSettings
   readonly host: Shell
@@ -20,11 +20,11 @@ export interface Problem {
   readonly remedy: string
 }
 
-/** How one database got into a backup. */
+/** The result of capturing one database for a backup. */
 export interface Outcome {
   readonly database: Database
   readonly method: CaptureMethod
-  /** The paths that were written below the folder of the stage, to stand in for the originals. */
+  /** The paths in the staging folder that replace the database's original files. */
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts
@@ -41,7 +41,9 @@ export function remedyFor(service: ServiceSettings, writers: readonly Writer[], 
   return 'Stop its server in the pre hook and start it in the post hook, or add the database to exclude'
 }
 
-/** True if the writers could be interrupted, but the service does not allow it. */
+/**
+ * True if a database's writers could be paused or stopped, but the service's `consistency` setting does not allow it.
+ */
 export function needsConsistency(service: ServiceSettings, writers: readonly Writer[]): boolean {
   return service.consistency === undefined && interruptionOf({...service, consistency: 'pause'}, writers) !== undefined
 }

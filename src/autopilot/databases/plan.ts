@@ -14,7 +14,10 @@ import {engineOf, titleOf} from './list.js'
 import {needsConsistency, remedyFor} from './outcome.js'
 import type {Shell} from './shell.js'
 
-/** Returns how `captureDatabases` would capture each database now. Logs in to servers, but changes nothing. */
+/**
+ * Returns how `captureDatabases` would capture each database now. Logs in to servers, but changes nothing. Fails like
+ * `Shell.run`.
+ */
 export function planDatabases(
   databases: readonly Database[],
   service: ServiceSettings,
@@ -41,7 +44,7 @@ function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings
     if (path !== undefined && isIdle && engine !== 'other') return ok({...named, method: 'files'})
     const interruption = path === undefined ? undefined : interruptionOf(service, writers)
     if (interruption !== undefined) return ok({...named, method: interruption.consistency})
-    // A stopped server, an old copy or a base backup.
+    // A data directory without a running server belongs to a stopped server, an old copy or a base backup.
     const isStopped = path !== undefined && dumper !== undefined && writers.length === 0
     if (isStopped && (await checkClosed([database], host)).isOk()) return ok({...named, method: 'files'})
     const obstacle = login?.isErr() === true ? login.error : undefined

@@ -22,7 +22,7 @@ const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 [ -z "$(find "$1" ! -type f ! -type d -print -quit)" ] || { echo "${METADATA_FOLDER} in the backup has links or special files" >&2; exit 1; }
 [ ! -f "$1/${MANIFEST}" ] || cat -- "$1/${MANIFEST}"`
 
-/** $1: database, $2: path of the copy */
+/** Shell script that copies the SQLite database $1 and its WAL file to $2. */
 const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
 
 /** A restored copy of `METADATA_FOLDER`. It may be missing, as in older backups. */
@@ -32,9 +32,9 @@ export interface Metadata {
 }
 
 export interface LoadedDatabases {
-  /** What was loaded and checked: `PostgreSQL (12 tables, 3400 rows)`. */
+  /** The databases that were loaded and checked, such as `PostgreSQL (12 tables, 3400 rows)`. */
   readonly passed: readonly string[]
-  /** What could not be loaded or checked, and why. */
+  /** A warning for each database that could not be loaded or checked. */
   readonly warnings: readonly string[]
 }
 
@@ -47,7 +47,7 @@ export type ImageOf = (id: string) => string | (() => Async<string>)
 export interface DatabaseTargets {
   /** Returns where a path of the backup is restored, or undefined if the restore must not write there. */
   pathOf(stored: string): string | undefined
-  /** Default: the same ID. */
+  /** Maps a recorded image ID to the image on this host. Default: the same ID. */
   readonly imageOf?: ImageOf | undefined
 }
 
@@ -79,7 +79,7 @@ export function prepareDatabases(
         return fail('refused', `${titleOf(dump)} would be loaded as root`, {
           hint: 'Restore with --to DIR, and load the dump by hand',
         })
-      // The scratch server of a killed restore would go on writing to the directory.
+      // Remove the temporary server of a killed restore, which would otherwise keep writing to the directory.
       if (dump.container !== undefined) await removeScratchContainer(directory, host)
       const isBuiltLater = dump.container !== undefined && typeof targets.imageOf?.(dump.container.image) === 'function'
       loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
@@ -159,7 +159,7 @@ function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: She
     for (const file of files) {
       const name = `SQLite in ${file.slice(root.length)}`
       if (!isInside(file)) return fail('check-failed', `${name} is missing`)
-      // Applying a rollback journal would delete any file that it names as its super-journal.
+      // Skip a database with a rollback journal. Applying it would delete any file that it names as its super-journal.
       if (hasData(`${file}-journal`)) continue
       const mergesWal = hasData(`${file}-wal`)
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file

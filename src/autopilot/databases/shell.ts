@@ -5,11 +5,11 @@ import type {Programs, RemoteHost, Running} from '../programs/program.js'
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
 
-/** $1: file for stdin, $2: file for stdout, other arguments: the program */
+/** Shell script that runs the program in its arguments, with stdin from the file $1 and stdout to the file $2. */
 const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
 
 export interface ScriptOptions {
-  /** `$1`, `$2` and so on. Never secrets. */
+  /** The script's arguments `$1`, `$2` and so on. They must not contain secrets. */
   readonly args?: readonly string[]
   /** Text for stdin, which is the way to pass a secret. */
   readonly input?: string
@@ -26,7 +26,7 @@ export class Shell {
     readonly host: RemoteHost | undefined,
     /** The data directory or file as the scripts see it. Absent for a server that is reached through the network. */
     readonly dataPath: string | undefined,
-    /** The words before `sh`, such as `docker exec -i ID`. */
+    /** The command that precedes `sh`, such as `docker exec -i ID`. */
     private readonly prefix: readonly string[] = [],
   ) {}
 
@@ -51,7 +51,10 @@ export class Shell {
   }
 }
 
-/** Follows the end of a program's output. `hasPrinted` resolves when it contains `word`, or with false when the program ends. */
+/**
+ * Watches the end of a program's output. `hasPrinted` resolves with true once it contains `word`, or with false when
+ * the program exits.
+ */
 export function watchOutput(
   {ended, process: child}: Running,
   word: string,

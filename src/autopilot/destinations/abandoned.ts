@@ -1,10 +1,13 @@
 import type {Autopilot} from '../autopilot.js'
 
-/** Younger unfinished backups may belong to another machine that is backing up a service with the same name. */
+/**
+ * An unfinished backup counts as abandoned after this time. A newer one may belong to another machine that is backing
+ * up a service with the same name.
+ */
 const MAX_AGE_MS = 12 * 3_600_000
 
 /**
- * True if nobody will complete an unfinished backup, because its run has failed or was killed.
+ * True if an unfinished backup will never be completed, because its run failed or was killed.
  * @param time when it was written, in ms since 1970
  */
 export function isAbandoned(run: string, time: number, currentRun: string, {state, timing}: Autopilot): boolean {

@@ -9,6 +9,9 @@ export interface DestinationKind {
   matches(target: Target): boolean
   /** Returns the folder or URL from the settings. Absent if the driver itself detects targets that share a destination. */
   addressOf?(target: Target): string | undefined
-  /** Called for every operation, so it must be cheap. Shared state belongs in `autopilot.part()`. */
+  /**
+   * Opens the destination. This is called for every operation, so it must be cheap. Shared state belongs in
+   * `autopilot.part()`.
+   */
   open(target: Target, autopilot: Autopilot): Async<Destination>
 }

@@ -45,7 +45,8 @@ export class BuiltInDrivers implements Drivers {
   private open(kind: DestinationKind, target: Target): Async<Destination> {
     return kind.open(target, this.autopilot).map((destination) => ({
       ...(target.destination.isImmutable ? withoutDeletion(destination, target) : destination),
-      // Comparing the listings is not enough: two empty destinations look different until both have stored a backup.
+      // Check the addresses for duplicates too. Two empty destinations cannot be recognized as the same from their
+      // listings.
       begin: (label, options) => {
         const same = targetsBefore(this.autopilot.settings, target).find(
           (other) =>

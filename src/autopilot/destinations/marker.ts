@@ -13,7 +13,7 @@ import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 /** The file that identifies a backup folder. If the folder's disk is not mounted, the marker is missing. */
 const MARKER = '.homelab-backups'
 const MAX_MARKER_BYTES = 4096
-/** Long enough for a sleeping disk or server to wake up. */
+/** How long to wait for a folder to respond. It is long enough for a sleeping disk or server to wake up. */
 const ANSWER_MS = 20_000
 /** The errors of a mount whose disk or server has disappeared. */
 const DISCONNECTED = new Set(['EHOSTDOWN', 'EHOSTUNREACH', 'EIO', 'ENODEV', 'ENOTCONN', 'ENXIO', 'ESTALE', 'ETIMEDOUT'])
@@ -24,7 +24,10 @@ export interface MarkedFolder {
   readonly medium?: string
   /** Device number of the filesystem on which the folder is, or on which it would be created. */
   readonly device: number
-  /** Fails if the disk has been removed or swapped since. Call it before reporting a replica as stored, missing or damaged. */
+  /**
+   * Fails if the disk has been removed or swapped since the folder was opened. Call it before reporting a replica as
+   * stored, missing or damaged.
+   */
   check(): Result<void, Failure>
 }
 
@@ -58,7 +61,11 @@ export function openMarkedFolder(
   })
 }
 
-/** Accepts the disk that is at `root` now, even if /etc/fstab expects another one. Disks that were used earlier stay valid. */
+/**
+ * Accepts the disk that is mounted at `root` now, even if /etc/fstab expects another one. Disks that were used earlier
+ * stay valid. Fails with `unreachable` if the folder does not respond, with `no-capacity` if it is full, and with
+ * `refused` if it is not writable or the run is read-only.
+ */
 export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
   return safeTry(async function* () {
     if (autopilot.installation.folderUse === 'read') return fail('refused', `cannot adopt ${root} in a read-only run`)
@@ -71,8 +78,9 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
 }
 
 /**
- * Makes a folder without a marker wait for `adopt`, because it had a disk on a lost machine. Its next backup would otherwise count
- * as a first use, and fill the system disk. Returns true if the folder has to be adopted.
+ * Requires `backup adopt` before a folder without a marker is used, because on the lost machine it was on its own disk.
+ * The next backup would otherwise treat the folder as new and fill the system disk. Returns true if the folder has to
+ * be adopted.
  */
 export async function requireAdoption(root: string, destination: Named, autopilot: Autopilot): Promise<boolean> {
   const opened = await openMarkedFolder(root, destination, autopilot, {create: false})
@@ -97,7 +105,10 @@ class FolderProbes {
   }
 }
 
-/** The first ID is stored under the folder's path, and each further one under its own key. */
+/**
+ * Records a marker ID as valid for a folder. The first ID is stored under the folder's path, and each further one under
+ * its own key.
+ */
 function remember(root: string, id: string, {state}: Autopilot): void {
   state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
 }
@@ -110,7 +121,7 @@ function adoptionKey(root: string, id: string): string {
   return `marker ${printable(id)} ${root}`
 }
 
-/** Others may have written anything to the marker. */
+/** Makes a marker ID safe to print, because anyone with write access to the folder controls it. */
 function printable(id: string): string {
   return /^[\w-]{1,64}$/.test(id) ? id : createHash('sha256').update(id).digest('hex')
 }
@@ -179,7 +190,7 @@ function otherDisk(root: string, destination: Named): Failure {
 }
 
 function unreachable(root: string): Failure {
-  return failure('unreachable', `${root} does not answer`, {hint: 'Check its disk, or the server that it is on'})
+  return failure('unreachable', `${root} does not answer`, {hint: 'Check the disk or the server that the folder is on'})
 }
 
 function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): Result<T, Failure> {
@@ -188,7 +199,7 @@ function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): R
     if (DISCONNECTED.has(code)) return unreachable(root)
     const kind = code === 'ENOSPC' || code === 'EDQUOT' ? 'no-capacity' : 'refused'
     return failure(kind, `cannot ${action} ${root}: ${(error as Error).message}`, {
-      hint: 'Check its permissions and free space, or set backup.root to another folder',
+      hint: 'Check the permissions and free space of the folder, or set backup.root to another folder',
     })
   })()
 }

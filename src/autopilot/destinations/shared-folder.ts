@@ -7,14 +7,14 @@ import path from 'node:path'
 const {O_CREAT, O_DIRECTORY = 0, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_WRONLY} = fs.constants
 /** `O_NONBLOCK` prevents waiting for a FIFO that replaces the file just before it is opened. */
 const EXISTING = O_NOFOLLOW | O_NONBLOCK
-/** `O_EXCL` fails on any existing entry, including links. */
+/** Flags for creating a file. `O_EXCL` fails on any existing entry, including links. */
 const NEW = O_WRONLY | O_CREAT | O_EXCL
 const CHUNK_BYTES = 2 ** 20
 
 /** The suffix of files that are still being written. */
 export const UNFINISHED = '.part'
 
-/** A folder entry is a link, FIFO or device, or has an unexpected size. */
+/** Thrown if a folder entry is a link, FIFO or device, or has an unexpected size. */
 export class UnexpectedEntry extends Error {}
 
 export interface ReadOptions {
@@ -24,7 +24,7 @@ export interface ReadOptions {
   readonly end?: number
   /** Every chunk but the last has exactly this size. Default: 1 MiB. */
   readonly chunkBytes?: number
-  /** Memory for the chunks, which overwrite each other when it is full. Its size must be a multiple of `chunkBytes`. */
+  /** A buffer that the chunks reuse in rotation. Its size must be a multiple of `chunkBytes`. */
   readonly memory?: Buffer | undefined
   /** Read from the storage medium instead of the page cache. */
   readonly fromMedium?: boolean
@@ -37,11 +37,17 @@ export interface ReadOptions {
  * Every `name` is a single path segment. The methods throw filesystem errors and `UnexpectedEntry`.
  */
 export class SharedFolder {
-  /** Leads to the open folder even if someone replaces it with a link. Without /proc, this is the ordinary path. */
+  /**
+   * A path that leads to the open folder even if someone replaces the folder with a link. Without /proc, this is the
+   * ordinary path.
+   */
   readonly #anchor: string
   #descriptor: number | undefined
 
-  /** @param path for messages only */
+  /**
+   * Use `open` or `create` to get an instance.
+   * @param path used only in messages
+   */
   private constructor(
     readonly path: string,
     descriptor: number,
@@ -227,7 +233,7 @@ export class SharedFolder {
   }
 
   async #openFile(name: string, access: number): Promise<FileHandle> {
-    // Merely opening a device can have side effects, so the type is checked before as well as after.
+    // Check the file type before opening as well as after, because merely opening a device can have side effects.
     this.#requireFile(name, this.stat(name))
     const file = await this.#atAsync(name, (entry) => fs.promises.open(entry, access | EXISTING))
     try {
@@ -278,7 +284,7 @@ export async function* chunksOf(file: FileHandle, name: string, options: ReadOpt
     const chunk = memory?.subarray((offset - start) % memory.length).subarray(0, length) ?? Buffer.allocUnsafe(length)
     for (let filled = 0; filled < chunk.length;) {
       const {bytesRead} = await file.read(chunk, filled, chunk.length - filled, offset + filled)
-      if (bytesRead === 0) throw new UnexpectedEntry(`${name} is shorter than it was`)
+      if (bytesRead === 0) throw new UnexpectedEntry(`${name} is shorter than expected`)
       filled += bytesRead
     }
 
@@ -296,7 +302,8 @@ export function codeOf(error: unknown): string | undefined {
  * GNU dd, or on a filesystem that ignores the advice, the next read may still come from the cache.
  */
 async function dropCache(file: FileHandle): Promise<void> {
-  // The kernel evicts only pages that have been written out. Read-only filesystems may reject the call.
+  // Flush first, because the kernel evicts only pages that have been written out. Read-only filesystems may reject the
+  // flush.
   await file.sync().catch(() => {})
   await new Promise((resolve) => {
     // The environment of this process may contain secrets.

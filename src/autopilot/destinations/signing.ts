@@ -8,7 +8,10 @@ import type {Autopilot} from '../autopilot.js'
 const PRIVATE = Buffer.from('302e020100300506032b657004220420', 'hex')
 const PUBLIC = Buffer.from('302a300506032b6570032100', 'hex')
 
-/** `changed`: this key's signature does not match the manifest. `unsigned`: this key did not sign it. */
+/**
+ * The result of checking a manifest's signature. `changed`: signed with this key, but modified since. `unsigned`: not
+ * signed with this key.
+ */
 export type Trust = 'changed' | 'signed' | 'unsigned'
 
 /**
@@ -40,7 +43,8 @@ export class SigningKey {
       const temporary = `${file}.${randomBytes(4).toString('hex')}.tmp`
       fs.writeFileSync(temporary, `${seed.toString('base64url')}\n`, {flag: 'wx', flush: true, mode: 0o600})
       try {
-        // Unlike a rename, this cannot replace the key that another process has just created.
+        // Publish the key with a hard link. Unlike a rename, a link cannot replace a key that another process has just
+        // created.
         fs.linkSync(temporary, file)
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
@@ -68,7 +72,7 @@ export class SigningKey {
   }
 }
 
-/** The file is read at every use, but OpenSSL needs a millisecond to import a key. */
+/** Caches imported keys. The key file is read at every use, and OpenSSL needs a millisecond for each import. */
 const importKey = memoize((seed: string) => new SigningKey(Buffer.from(seed, 'base64url')), 1)
 
 /**

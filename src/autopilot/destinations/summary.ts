@@ -53,7 +53,7 @@ const summarySchema = z.object({
 /** Parses the summary in a manifest or a snapshot tag. Returns an empty summary if the value is malformed. */
 export function parseSummary(value: unknown): Summary {
   const {findings, ...rest} = summarySchema.safeParse(value).data ?? {}
-  // A later version may store findings of other kinds. That must not cost the holds of the known ones.
+  // Skip findings of unknown kinds, which a later version may store, so that the holds of the known findings survive.
   const known = findings?.flatMap((finding) => findingSchema.safeParse(finding).data ?? [])
   return {...rest, ...(known && {findings: known})} as Summary
 }

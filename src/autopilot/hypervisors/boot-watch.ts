@@ -3,14 +3,14 @@ import {fail, type Failure} from '../../domain/failure.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 
-/** How long a VM is watched if its console shows no login. */
+/** How long to watch a booting VM whose console shows no login prompt. */
 export const WATCH_MINUTES = 3
-/** How much of the end of a console's output is needed, in characters. */
+/** How many characters to keep from the end of a console's output. */
 export const CONSOLE_LENGTH = 4096
 const PAUSE_MS = 2000
 
 const LOGIN = /\blogin: *$/im
-/** What firmware, boot loaders and Linux print if the system cannot start. */
+/** Matches the messages that firmware, boot loaders and Linux print if the system cannot start. */
 const BROKEN =
   /no bootable (?:device|option)|UEFI interactive shell|grub rescue>|kernel panic|emergency mode|you are in rescue mode|\(initramfs\)/i
 

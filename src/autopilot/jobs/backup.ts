@@ -26,7 +26,7 @@ import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
-  /** Acknowledges what was already reported for these services, and empty paths in a first backup. No check is skipped. */
+  /** Acknowledges the open findings of these services, and empty paths in a first backup. All checks still run. */
   readonly accept: boolean
   /** Called after a run that has made the first backup of a service. */
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
@@ -50,7 +50,7 @@ export interface ServiceResult {
   readonly copies?: readonly string[]
 }
 
-/** What a backup of a service would do, for `--dry-run`. */
+/** The preview of a service's backup for `--dry-run`. */
 export interface BackupPreview {
   readonly service: string
   readonly destination: string
@@ -59,7 +59,9 @@ export interface BackupPreview {
   readonly warnings?: readonly string[]
 }
 
-/** Runs that back up services. Every backup that can be read and stored is kept; what looks wrong in it becomes a finding. */
+/**
+ * Runs that back up services. Every backup that can be read and stored is kept, and suspicious changes become findings.
+ */
 export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   protected readonly kind = 'backup'
   protected override readonly canRepeat = true
@@ -168,7 +170,10 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   }
 }
 
-/** Maintenance reads older backups, so it may have opened or resolved findings. */
+/**
+ * Updates the result of a backup after maintenance, which reads older backups and so may have opened or resolved
+ * findings.
+ */
 function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
   const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
   const warnings = [...earlier, ...maintenance.warnings]
@@ -235,8 +240,8 @@ function makeBackup(
 }
 
 /**
- * Brings the catalog up to date, so that the new backup is compared with the right one. A failed scan does not prevent the backup.
- * If the primary destination has no backups, for example on a new disk, the copies say what the service used to contain.
+ * Refreshes the catalog, so that the new backup is compared with the right one. A failed scan does not prevent the
+ * backup. If the primary destination has no backups, for example on a new disk, the copies are used for the comparison.
  */
 async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
   const scanned = await scanTarget(autopilot, target, {batch})
@@ -259,7 +264,10 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
     .find(({result}) => result?.['inPlace'] === true)
 }
 
-/** Half-restored data is neither the old nor the new state, and must not become the newest backup. */
+/**
+ * Returns the failure for a backup that an unfinished restore blocks. Half-restored data must not become the newest
+ * backup.
+ */
 function notRestored(name: string, {run, service}: ServiceStep): Failure {
   const whose = service === name ? 'its restore' : `the restore of ${service}, which has the same files,`
   return failure('refused', `${name} was not backed up, because ${whose} was not completed`, {
@@ -270,7 +278,7 @@ function notRestored(name: string, {run, service}: ServiceStep): Failure {
 
 function notStarted(name: string, backup: string, {message}: Failure): Failure {
   return failure('task-failed', `${name} was backed up, but may still be stopped: ${message}`, {
-    hint: 'Check whether it works, or start it by hand',
+    hint: 'Check whether the service is running, and start it if necessary',
     details: {backup},
   })
 }

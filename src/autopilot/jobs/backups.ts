@@ -44,7 +44,7 @@ export function isSeen({catalog, settings, timing}: Autopilot, target: Target): 
   return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).state === 'ok'
 }
 
-/** Scans a target and returns its backups, including foreign ones, newest first. */
+/** Scans a target and returns its backups, including foreign ones, newest first. Fails like `scanTarget`. */
 export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
   return scanTarget(autopilot, target, options).map(({foreign}) =>
     [...knownBackups(autopilot, target), ...foreign.map((backup) => withPlace(target, backup))].sort(
@@ -107,7 +107,10 @@ export async function* copiesOf(
   }
 }
 
-/** Opens a backup for a restore or a copy. Damage that a read of the payload finds is recorded. */
+/**
+ * Opens a backup for a restore or a copy. Damage that a read of the payload finds is recorded. Fails like
+ * `Drivers.destination` and `Destination.get`.
+ */
 export function openBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -170,7 +173,8 @@ function mayHaveBetter(autopilot: Autopilot, target: Target, best: Backup | unde
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)
   if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
-  // Nothing is known about this destination, for example on a new machine. It matters if the newest backup may be lost.
+  // The catalog knows nothing about this destination, for example on a new machine. Scan it only if the newest backup
+  // may be missing from the primary one.
   const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
   return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
 }

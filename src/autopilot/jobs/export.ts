@@ -23,11 +23,16 @@ import {recordStored, storeReplica} from './store.js'
 /** A little less than a day, so that a nightly job that starts a minute early does not skip its export. */
 const DAILY_MS = 22 * 3_600_000
 
-/** A backup before an update refreshes no bundle, but the next night does. */
+/**
+ * How far a bundle may lag behind the backups. A backup before an update does not refresh the bundle, but the next
+ * nightly run does.
+ */
 const GRACE_MS = 26 * 3_600_000
-/** The component of a receipt whose `identity` is the digest of the bundle. */
+/** Name of the receipt component whose `identity` holds the digest of the recovery bundle. */
 const CONTENTS = 'recovery bundle'
-/** The component whose `identity` has the names of the copy targets in the bundle's config, separated by spaces. */
+/**
+ * Name of the receipt component whose `identity` lists the copy targets in the bundle's config, separated by spaces.
+ */
 const COPIES = 'copies'
 
 interface BundleOptions {
@@ -115,8 +120,10 @@ export function refreshBundle(
 }
 
 /**
- * Stores a recovery bundle unless the destination has an intact one with the same contents. The export of a cluster is also stored
- * once a day. It is not inspected like a backup, because a deleted resource is no loss of data.
+ * Stores a recovery bundle unless the destination has an intact one with the same contents. The export of a cluster is
+ * also stored once a day. It is not inspected like a backup, because a deleted resource is no loss of data. Fails with
+ * `not-supported` if the installation stores no bundles, with `refused` if `checkNoLostGuests` objects, or with the
+ * failure of the source or the destination.
  */
 export function ensureBundle(
   autopilot: Autopilot,
@@ -168,7 +175,9 @@ export function ensureBundle(
     })
 }
 
-/** Returns the names of the copy targets that a bundle leads to. Undefined for the bundles of earlier versions. */
+/**
+ * Returns the names of the copy targets that a bundle's config lists. Undefined for bundles made by earlier versions.
+ */
 export function bundledTargets({components}: Receipt): string[] | undefined {
   return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
 }
@@ -229,7 +238,10 @@ function exportGaps(receipt: Receipt | undefined): Component[] {
   return (receipt?.components ?? []).filter(({leftOut}) => leftOut !== undefined)
 }
 
-/** Returns what is wrong with the exports, from the catalog. It never changes the state of a service. */
+/**
+ * Returns a note for each outdated or incomplete export of the cluster, from the catalog. These notes never affect the
+ * state of a service.
+ */
 export function exportNotes(autopilot: Autopilot): string[] {
   const {catalog, settings, timing} = autopilot
   const {clusterExport: service} = settings
@@ -250,11 +262,15 @@ export function exportNotes(autopilot: Autopilot): string[] {
   return notes
 }
 
-/** Opens a notice once failures have made the exports overdue. The monitoring and the backups already report outages. */
+/**
+ * Opens a notice once failures have made the cluster export overdue. Short outages are already reported by monitoring
+ * and backups.
+ */
 function review(autopilot: Autopilot, target: Target, failed: Failure | undefined): void {
   const scope = scopeOf(target, ['export-failed'])
   if (failed === undefined) return reportFindings(autopilot, scope, [])
-  // `bundleNotes` reports this, and `retryStep` would replace the bundle.
+  // Open no finding for lost guests. They are reported separately, and the advice to export again would replace the
+  // bundle that has them.
   if (isLostGuests(failed)) return
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (!isOverdue || !autopilot.settings.monitoring.cluster || isAway(failed) || autopilot.signal.aborted) return

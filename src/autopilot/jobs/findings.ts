@@ -22,10 +22,10 @@ import {Outbox} from '../channels/outbox.js'
 import type {NotificationEvent} from '../settings/notification.js'
 import {CLUSTER_EXPORT, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 
-/** The findings that follow from the replicas of a target. */
+/** The kinds of findings that are derived from the replicas of a target. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
-/** An alert's title has to make sense alone, on a lock screen. */
+/** The alert title for each kind of finding. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
   'backup-too-old': (noun) => `no recent ${noun}`,
@@ -78,8 +78,8 @@ export function scopeOf({destination, service}: Target, kinds: readonly FindingK
 }
 
 /**
- * Derives the findings of a target from its replicas. Call it after anything was observed there.
- * While a run is storing a new replica, the age is left to `reviewAll`: the run may resolve it, or will supply the cause.
+ * Derives the findings of a target from its replicas. Call it after recording an observation. While a run is storing a
+ * new replica, the age check is left to `reviewAll`, because the run may fix the age or report the cause.
  */
 export function reviewTarget(autopilot: Autopilot, target: Target): void {
   review(autopilot, target, () => !autopilot.state.isRunning(target.name))
@@ -105,7 +105,7 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
     .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
 }
 
-/** Reviews everything that changes with time alone, or concerns several targets: ages, expiring holds and shared disks. */
+/** Updates the findings that depend on time or on several targets: backup ages, expiring holds and shared disks. */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
   state.transaction(() => {
@@ -212,18 +212,19 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const {destination, name, service} = target
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
-  // An empty new disk gets time for its first replica, but does not resolve the finding of the previous disk.
+  // A new, empty disk gets a grace period for its first replica. An open finding from the previous disk still stays
+  // open.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
   if (!destination.isPrimary) {
-    // If there is nothing new to copy, the backups are the problem.
+    // Do not report an old copy if there is no newer backup to copy. The old backup is reported instead.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
     if (original === undefined || original.run === newest?.run) return []
   }
 
   const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
   const failed = last?.outcome === 'ok' ? undefined : last?.result?.['message']
-  // That nobody has checked the newest replica recently does not explain its age.
+  // For a stale replica, report why the scan failed. "Not checked recently" would not explain why the backup is old.
   const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
   const what = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
   const age = newest
@@ -243,8 +244,8 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
 }
 
 /**
- * Returns the targets whose recorded device number is also that of another destination, unless that is reported already.
- * Rotated disks get the same number in turn, so only a new scan shows whether they share a disk.
+ * Returns the targets that have the same recorded device number as another destination and no finding about it yet.
+ * Rotated disks reuse a device number, so only a new scan shows whether the disk is really shared.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
@@ -262,7 +263,10 @@ export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
     .flat()
 }
 
-/** A disk that is not mounted leaves an empty folder on another disk, and copies in that folder protect against much less. */
+/**
+ * Reports copies that share a disk with the system or another destination. This happens when their own disk is not
+ * mounted.
+ */
 function reviewDisks(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
   const devices = new Map<string, number>()
@@ -328,7 +332,10 @@ function nameOf({destination, service}: Finding): string {
   return [service, destination].filter(Boolean).join('@') || PRIMARY
 }
 
-/** Service names have no `#`, so a finding never shares its subject with the backup runs of a service. */
+/**
+ * Returns the alert subject of a finding. Service names cannot contain `#`, so it never collides with the subject of a
+ * backup run.
+ */
 function subjectOf({id}: Finding) {
   return {topic: 'backup', id: `#${id}`} as const
 }
@@ -340,7 +347,10 @@ export function storeCommand({destination, service}: Target): string {
     : `homelab autopilot backup copy ${service.name} --to ${destination.name}`
 }
 
-/** Returns the next step for a damaged repository that the autopilot may not repair. A new copy would reuse its damaged data. */
+/**
+ * Returns the advice for a damaged repository that only its server can repair. Copying again would not help, because
+ * the copy would reuse the damaged data.
+ */
 export function repairOnServer(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined

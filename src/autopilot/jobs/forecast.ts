@@ -17,18 +17,25 @@ import {reportFindings} from './findings.js'
 
 const MONTH_MS = 30 * DAY_MS
 
-/** What the backups of all services need at a folder or repository, once the retention policy keeps its maximum number of them. */
+/**
+ * The space that all backups will need in a folder or repository, once retention keeps its maximum number of backups.
+ */
 export interface DestinationForecast {
   readonly destination: string
-  /** Includes the newest backup, which is stored before an old one is deleted. Absent if no size is known. */
+  /**
+   * The peak space, including one new backup that is stored before an old one is deleted. Absent if no size is known.
+   */
   readonly neededBytes?: number
-  /** What a deduplicating destination would need instead. Only for archives. */
+  /** The space that a deduplicating destination would need instead. Set only for archive folders. */
   readonly deduplicatedBytes?: number
   /** Services that are not counted, because their size is unknown until their first backup. */
   readonly unknown?: readonly string[]
-  /** Only for a connected disk. The space of the existing backups counts as available. */
+  /** The available space, including the space of the existing backups. Set only for a connected disk. */
   readonly space?: {readonly folder: string; readonly availableBytes: number; readonly missingBytes?: number}
-  /** What verification downloads in 30 days, now and with the maximum number of backups. Only for a remote repository. */
+  /**
+   * The bytes that verification downloads in 30 days, now and with the maximum number of backups. Set only for a remote
+   * repository.
+   */
   readonly download?: {readonly nowBytes?: number; readonly fullBytes?: number}
 }
 
@@ -55,7 +62,10 @@ function receiptsAt({catalog}: Autopilot, target: Target): Receipt[] {
   return existing.map(({receipt}) => receipt).sort((a, b) => a.time - b.time)
 }
 
-/** Derives the need of a service from the catalog. Returns undefined if it has no backup, and `present` is not given. */
+/**
+ * Estimates the storage need of a service from the catalog. Returns undefined if the service has no backup and
+ * `present` is not given.
+ */
 export function recordedNeed(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -64,7 +74,7 @@ export function recordedNeed(
   const [backups = [], ...copies] = targetsOf(autopilot.settings, service).map((target) =>
     receiptsAt(autopilot, target),
   )
-  // An archive does not tell how much has changed, but its copy in a repository does, except for the first one.
+  // Archives do not record how much data changed. Their copies in a repository do, except for the first copy.
   const added = new Map(
     copies
       .flatMap((receipts) => receipts.slice(1))
@@ -139,7 +149,7 @@ async function forecastDestination(
     return {...forecast, download: isKnown ? {nowBytes: monthly(sum.now), fullBytes: monthly(neededBytes)} : {}}
   }
 
-  // Without its disk, the folder of a copy is on another filesystem.
+  // If the disk of a copy is not mounted, its folder is on another filesystem, whose free space is irrelevant.
   const scans = targets.flatMap((target) => autopilot.catalog.scan(target) ?? [])
   const isConnected = scans.every(({failure}) => failure === undefined) && (isPrimary || scans.length > 0)
   const free = isConnected ? await freeSpace(folder) : undefined
@@ -149,7 +159,10 @@ async function forecastDestination(
   return {...forecast, space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}}
 }
 
-/** Converts a need to the positions of a destination, which may have another schedule and a shorter history than the backups. */
+/**
+ * Adapts a storage estimate to the schedule of a destination, which may differ from the backup schedule and have a
+ * shorter history.
+ */
 function rescheduled(
   need: StorageNeed,
   intervals: number,
@@ -172,7 +185,9 @@ export async function freeSpace(folder: string): Promise<number | undefined> {
   return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent)
 }
 
-/** Describes a folder in which the backups will not fit; undefined if they will, or if that is unknown. */
+/**
+ * Returns a warning if the backups will not fit in their folder, or undefined if they will fit or the space is unknown.
+ */
 export function lackOfSpace(forecast: DestinationForecast): FindingDraft | undefined {
   const {deduplicatedBytes = Infinity, destination, neededBytes = 0, space} = forecast
   if (space?.missingBytes === undefined) return undefined

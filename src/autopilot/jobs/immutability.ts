@@ -10,24 +10,28 @@ import {reportFindings} from './findings.js'
 
 /** A little less than a day, so that a nightly run that starts a minute early does not skip its probe. */
 const DAILY_MS = 22 * 3_600_000
-/** A proof outlasts two failed daily probes. */
+/** How long a successful probe counts as proof of immutability. The proof survives two failed daily probes. */
 const PROOF_MS = 3 * DAY_MS
 const UNTESTABLE = failure('not-supported', 'root on this machine can delete everything in a folder')
 const NEXT_STEP =
   'Make the server refuse deletion, or replace immutable: true with prune: false. To test it again: homelab autopilot status'
 
-/** What the probes of one destination have found. Times are in ms since 1970. */
+/** The results of the deletion probes of one destination. Times are in ms since 1970. */
 interface Probes {
   readonly triedAt: number
-  /** When a deletion was last refused. Absent if one was allowed since. */
+  /** When the destination last refused a test deletion. Absent if it has allowed one since. */
   readonly provenAt?: number | undefined
-  /** The rest of a sentence that starts with the destination's name. Absent if the last probe was refused. */
+  /**
+   * Why immutability is in doubt, phrased to follow the destination's name. Absent if the last test deletion was
+   * refused.
+   */
   readonly doubt?: string | undefined
 }
 
 /**
- * Probes the immutable destinations of targets that were just scanned, at most daily, and reviews their findings. Never fails.
- * @param isInteractive also repeat the probes that leave no trace, and those that have proven nothing
+ * Probes the immutable destinations of targets that were just scanned, at most daily, and updates their findings. Never
+ * fails.
+ * @param isInteractive also repeat the probes that leave no log entry, and those that were inconclusive
  */
 export async function probeTargets(
   autopilot: Autopilot,
@@ -63,7 +67,7 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
   const now = timing.now()
   const isRecent = before !== undefined && Math.abs(now - before.triedAt) < DAILY_MS
   const isQuiet = destination.isOk() && destination.value.deletionProbe?.isLogged !== true
-  // The daemon retries a failed probe at its next scan only while an earlier proof is at stake.
+  // The daemon retries a failed probe at its next scan only if an earlier proof would otherwise expire.
   const isRepeated =
     before?.doubt === undefined ? isInteractive && isQuiet : isInteractive || before.provenAt !== undefined
   if (isRecent && !isRepeated) return
@@ -88,7 +92,8 @@ function review(autopilot: Autopilot): void {
   const services = settings.services.filter(({backup}) => backup)
   const targets = copyTargets({copies: immutable}, services)
   for (const name of new Set(names)) {
-    // A proof that has only expired belongs to an offline destination, which is reported by the age of its copies.
+    // A proof that has merely expired means that the destination is offline. That is reported through the age of its
+    // copies.
     const [message] = targets
       .filter((target) => target.destination.name === name && probesOf(autopilot, target)?.doubt !== undefined)
       .flatMap((target) => whyNotImmutable(autopilot, target) ?? [])
@@ -105,7 +110,10 @@ function probesOf(autopilot: Autopilot, target: Target): Probes | undefined {
   return Result.fromThrowable(() => JSON.parse(text) as Probes)().unwrapOr(undefined)
 }
 
-/** One destination may keep its guests on a storage and its files in a repository. Each address needs its own proof. */
+/**
+ * Returns the state key of a probe, which includes the address: one destination may keep guests on a storage and files
+ * in a repository.
+ */
 function keyOf({catalog, settings}: Autopilot, target: Target): string {
   return `immutable ${JSON.stringify([settings.file, target.destination.name, catalog.scan(target)?.address])}`
 }

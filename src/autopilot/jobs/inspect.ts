@@ -48,7 +48,10 @@ export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): 
   return byRun.sort((a, b) => order(b) - order(a)).flat()
 }
 
-/** Gathers the file lists of a new backup and of the one before, and compares them. */
+/**
+ * Compares a new backup with earlier ones, after loading their file lists. Fails only if the file list of the new
+ * backup cannot be read.
+ */
 export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -84,7 +87,10 @@ export function inspectBackup(
   })
 }
 
-/** A record that cannot be used must not prevent the backup. Nothing is released, and the next backup repeats the comparison. */
+/**
+ * Returns the fallback result if the comparison throws, so that a corrupt record cannot prevent the backup. No hold is
+ * released, and the next backup compares again.
+ */
 function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
   const recorded = Array.isArray(history?.baselines) ? history.baselines : []
   const unchecked = previous === undefined ? [] : [{run: previous.receipt.run, time: previous.receipt.time}]
@@ -138,7 +144,10 @@ async function heldFileLists(
   return lists
 }
 
-/** Damage to the previous backup must not hide a loss, so its copies and then older backups stand in for it. */
+/**
+ * Returns the backup to compare with. If the previous one is damaged, its copies and then older backups are used, so
+ * that damage cannot hide a loss.
+ */
 async function previousBackup(
   earlier: readonly Backup[],
   readFiles: TableReader | undefined,
@@ -150,7 +159,8 @@ async function previousBackup(
     if (files?.isOk() === true) return {receipt, files: files.value}
   }
 
-  // A hypervisor finishes its backup even if the run is killed. Such a backup was never inspected, and may already lack the data.
+  // Prefer a backup that was inspected. A hypervisor finishes its backup even if the run is killed, and that
+  // uninspected backup may already lack the data.
   const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
   return receipt && {receipt}
 }

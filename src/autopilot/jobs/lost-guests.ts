@@ -5,7 +5,7 @@ import type {BundleContent} from '../catalog/source.js'
 import type {Component} from '../settings/component.js'
 import {CLUSTER_EXPORT} from '../settings/target.js'
 
-/** The component of a bundle whose `identity` has the VMIDs of its guests, separated by spaces. */
+/** Name of the receipt component whose `identity` lists the VMIDs in the recovery bundle, separated by spaces. */
 const GUESTS = 'guests'
 const REASON = 'lost-guests'
 

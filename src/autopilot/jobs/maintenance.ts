@@ -16,11 +16,11 @@ import {updateHolds} from './update-holds.js'
 /** A target that has just received a replica. */
 export interface Updated {
   readonly target: Target
-  /** Time of that replica, in ms since 1970. */
+  /** Time of the new replica, in ms since 1970. */
   readonly time: number
 }
 
-/** What happened at a target after a replica was stored. */
+/** The result of scrubbing and pruning a target after a replica was stored. */
 export interface Maintenance {
   /** IDs of the replicas that retention has deleted. */
   readonly deleted: readonly string[]
@@ -29,7 +29,10 @@ export interface Maintenance {
 
 const NOTHING: Maintenance = {deleted: [], warnings: []}
 
-/** Maintains a target right after its backup, which frees space for the next service. A pooled one waits for `maintainPools`. */
+/**
+ * Maintains a target right after its backup, which frees space for the next service. Pooled destinations wait for
+ * `maintainPools`.
+ */
 export async function maintainUnlessPooled(autopilot: Autopilot, updated: Updated): Promise<Maintenance> {
   return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)
 }
@@ -120,8 +123,8 @@ export function expiredAt(
 function prune(autopilot: Autopilot, updated: readonly Updated[]): Async<Map<string, string[]>> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
-    // Holds that were recorded while the state database was unavailable could be missing.
-    if (state.isTemporary) return fail('refused', 'nothing can be recorded')
+    // Do not prune with a temporary state database. It may lack holds, so held backups could be deleted.
+    if (state.isTemporary) return fail('refused', 'the state database is unavailable')
     const expired = new Map<Target, Receipt[]>()
     let destination: Destination | undefined
     for (const {target, time} of updated) {
@@ -178,7 +181,7 @@ async function maintain(autopilot: Autopilot, updated: readonly Updated[]): Prom
   return new Map(results)
 }
 
-/** A failed prune does not fail the backup; it opens a notice. */
+/** Opens or resolves the `prune-failed` notice. A failed prune does not fail the backup. */
 function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
   if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
   const noun = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
@@ -193,7 +196,7 @@ function report(autopilot: Autopilot, target: Target, pruned: Result<string[], F
   return {deleted: pruned.unwrapOr([]), warnings}
 }
 
-/** A Proxmox storage has its own retention, which respects only its own flag. */
+/** Sets the protected flag on held backups, because the retention of a Proxmox storage does not know about holds. */
 function protectHeld({catalog}: Autopilot, target: Target, destination: Destination): Async<void> {
   const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
   const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))

@@ -37,7 +37,10 @@ export interface CopyResult {
 export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
   protected readonly kind = 'copy'
 
-  /** Copies the backups of a run to the destinations without their own schedule, and adds that to the results. */
+  /**
+   * Copies the backups of a run to the destinations without their own schedule, and adds the copies to the run's
+   * results.
+   */
   async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<RunResult<ServiceResult>> {
     const {autopilot} = this
     const names = new Set(results.map(({target}) => target))
@@ -78,7 +81,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
       if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
       const last = state.lastStep(target.name, 'copy')
       if (last?.startedAt === undefined) return true
-      // Each attempt reads what is damaged, and in the cloud that is the whole repository.
+      // After damage, wait a day before retrying. Each attempt rereads the damaged data, which in the cloud means the
+      // whole repository.
       const isCostly = pauseMs > 0 && last.result?.['kind'] === 'check-failed'
       if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
       const next =
@@ -114,7 +118,10 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
         })
   }
 
-  /** A failed copy is retried, and reported by its age. Only data that arrived damaged is reported at once, unless a finding has. */
+  /**
+   * Alerts immediately only if a copy arrived damaged and no finding reports that yet. Other failed copies are retried,
+   * and reported once they are too old.
+   */
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
     const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
@@ -207,8 +214,8 @@ export function checkCopyable(
 }
 
 /**
- * Returns the newest usable backup that the autopilot has inspected, or else the newest usable one. A copy gets our signature, and
- * anyone who can write to a Proxmox storage can add a backup with our mark.
+ * Returns the newest usable backup that the autopilot has inspected, or else the newest usable one. Inspected backups
+ * are preferred because a copy gets signed, and anyone with write access to a Proxmox storage can plant a backup there.
  */
 function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
   const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
@@ -244,7 +251,7 @@ function ensureCopy(
       catalog
         .replicas(target)
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
-    // The daily reads come first, so that a copy is not reported as present and then found damaged by the same run.
+    // Run the daily verification first, so that one run does not report a copy as present and then find it damaged.
     if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
       yield* scrubTarget(autopilot, target, destination)
     const present = ofBackup()

@@ -5,8 +5,9 @@ import {primaryTarget} from '../settings/target.js'
 import {reportFindings} from './findings.js'
 
 /**
- * Opens one finding if the current credentials could not restore the newest backups of some guests, and resolves it once they can.
- * A deployed autopilot also checks its grants. Any other sends no request unless a backup has settings that only root may restore. Never fails.
+ * Opens one finding if the current credentials could not restore the newest backups of some guests, and resolves it
+ * once they can. A deployed autopilot also checks its privileges. Other installations send requests only if a backup
+ * has settings that only root may restore. Never fails.
  */
 export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot

@@ -27,16 +27,18 @@ import {sharingFiles} from './overlap.js'
 const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
-/** What to restore, and where. It is recorded before anything changes, so that an interrupted restore can be resumed. */
+/**
+ * A request to restore a backup. It is recorded before anything changes, so that an interrupted restore can be resumed.
+ */
 export interface RestoreOrder extends RestoreTarget {
   readonly from: Backup
   /** Set if the caller runs the health checks later. */
   readonly skipsHealthCheck?: true
 }
 
-/** An order as its step stores it. Earlier versions recorded the same fields. */
+/** A restore request as stored in its run step. Earlier versions recorded the same fields. */
 interface RecordedOrder extends RestoreOrder, RestoreProgress {
-  /** Absent before the first attempt. True if an attempt may have overwritten part of the original. */
+  /** True if an attempt may have overwritten some of the original data. Absent before the first attempt. */
   readonly hasBegun?: boolean
 }
 
@@ -108,7 +110,10 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
     return failed.isPartial === true ? 'unknown' : super.outcomeOf(failed)
   }
 
-  /** Keeps the message of the source, which describes what the interruption has left behind. */
+  /**
+   * Keeps the source's own error message for an interrupted restore, because it describes the state that the data was
+   * left in.
+   */
   protected override interrupted(_name: string, failed: Failure): Failure {
     return {...failed, kind: 'interrupted'}
   }
@@ -205,7 +210,10 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
   }
 }
 
-/** Drops the fields that a restore does not need. They can be large, and `autopilot runs` shows the recorded order. */
+/**
+ * Drops the receipt fields that a restore does not need. They can be large, and `autopilot runs` prints the recorded
+ * request.
+ */
 function withoutSummary({from: backup, inPlace}: RestoreOrder): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
   // The components tell a restore in place which paths the backup covers.

@@ -18,15 +18,18 @@ import {applyFindings, reviewTarget} from './findings.js'
 
 /** Maximum length of a Linux host name. Anyone may have written the name in a foreign backup. */
 const MAX_NAME_LENGTH = 64
-/** A run can take days, and a listing from its start says nothing about the destination then. */
+/**
+ * A batch of scans may share a listing for this long. A run can take days, and a listing from its start would be
+ * outdated.
+ */
 const MAX_BATCH_AGE_MS = 300_000
 
 /** The origin of the backups that this machine has made with another config file. */
-export const OTHER_FILE = 'another autopilot file'
+export const OTHER_FILE = 'another config file'
 
 export interface Scanned {
   readonly destination: Destination
-  /** The backups there that belong to another machine, config file or guest. */
+  /** The backups at the destination that belong to another machine, config file or guest. */
   readonly foreign: readonly Backup[]
 }
 
@@ -66,7 +69,8 @@ export function scanTarget(
   {batch, withOthers = false}: ScanOptions = {},
 ): Async<Scanned> {
   const {catalog, drivers, signal, state} = autopilot
-  // Another process may store a replica while the listing is under way. That one is not missing.
+  // Note the known replicas before listing. A replica that another process stores during the listing must not count as
+  // missing.
   const batched = batch?.replicasBefore(target)
   const before = batched ?? catalog.replicas(target)
   const known = before.map(({receipt}) => receipt)
@@ -75,7 +79,7 @@ export function scanTarget(
     if (cutoff !== undefined && !isOutOfReach(target, cutoff))
       return fail(
         'refused',
-        `an intruder could have changed it; if it was offline, add --trust ${target.destination.name}`,
+        `an intruder could have changed this destination; if it was offline, add --trust ${target.destination.name}`,
       )
     const destination = yield* drivers.destination(target)
     const all = yield* destination.list({known, withOthers, ...defined({batch: batched && batch, cutoff})})
@@ -96,7 +100,10 @@ function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
   return destination.isImmutable === true || cutoff.trusted.includes(destination.name)
 }
 
-/** True if this installation is responsible for deleting a replica. Another one may back up the same guest to the same storage. */
+/**
+ * True if this installation is responsible for deleting a replica. Another installation may back up the same guest to
+ * the same storage.
+ */
 export function isManaged({settings, state}: Autopilot, {computer, configFile, run}: Receipt): boolean {
   return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
 }
@@ -105,7 +112,10 @@ export function measurementOf({fingerprint, receipt}: Listed): Measurement {
   return {sizeBytes: receipt.sizeBytes, checksum: receipt.checksum, fingerprint}
 }
 
-/** Otherwise each backup would count twice, and the retention policy of the copies would delete the originals. */
+/**
+ * Fails if a destination is the same storage as an earlier one. Each backup would count twice, and pruning the copies
+ * would delete the originals.
+ */
 function checkDistinct({catalog, settings}: Autopilot, target: Target, {replicas}: Listing): Result<void, Failure> {
   const objects = new Set(replicas.flatMap(({objectId, origin}) => (origin === undefined ? (objectId ?? []) : [])))
   const same = targetsBefore(settings, target).find((other) =>
@@ -167,7 +177,7 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
   if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
 
-  // An unchanged replica causes no write: the scan itself is the record that it was seen.
+  // Write no observation for an unchanged replica. The scan record already shows that the replica was seen.
   const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
   const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
   const isUnchanged =
@@ -176,7 +186,10 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
   if (!isUnchanged || isNewDamage) catalog.save(target, replica, ...seen)
 }
 
-/** Forgets the replicas whose deletion is expected. The others stay in the catalog as missing, until that is acknowledged. */
+/**
+ * Removes expectedly deleted replicas from the catalog. Other deleted replicas stay recorded as missing until the user
+ * acknowledges them.
+ */
 function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica[], prunesItself: boolean): void {
   const {catalog, settings, timing} = autopilot
   const {destination, service} = target
@@ -188,7 +201,7 @@ function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
   const holds = catalog.holds(service.name)
   const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
-  // A storage's own retention skips protected backups, so it cannot have deleted these.
+  // A storage's own retention skips protected backups, so it cannot explain why a protected backup is gone.
   const protectedIds = holds
     .flatMap((hold) => heldReplicas(replicas, hold))
     .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
@@ -200,7 +213,8 @@ function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica
       ? !protectedIds.includes(receipt.id) && remaining.some((other) => other.receipt.time > receipt.time)
       : expired.includes(receipt.id)
     const {condition} = assess(replica)
-    // The damage of a held backup is the only sign that its finding has nothing left to restore.
+    // Keep the record of a damaged held backup. It is the only sign that the lost data of its finding can no longer be
+    // restored.
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = (condition === 'damaged' && !isAwaited) || condition === 'rejected'
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
@@ -209,7 +223,10 @@ function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica
   }
 }
 
-/** Returns whose replica this is; undefined if it belongs to this service. */
+/**
+ * Returns the origin of a foreign replica, such as another machine, or undefined if the replica belongs to this
+ * service.
+ */
 function originOf(
   {settings, state}: Autopilot,
   {service}: Target,
@@ -224,11 +241,12 @@ function originOf(
     return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
   }
 
-  // The backup of a guest names only its run.
+  // The backup of a guest does not name its config file, so look that up by the run ID.
   const fileOf = (receipt: Receipt): string | undefined => receipt.configFile ?? state.runs(1, receipt.run)[0]?.file
   const configFile = fileOf(listed.receipt)
   if (configFile === undefined || configFile === settings.file) return undefined
-  // A config file that was moved, or lost with its machine, no longer exists. Its successor has no backups of its own at first.
+  // Take over the backups of a config file that no longer exists because it was moved or lost. Its successor starts
+  // without backups of its own.
   const isPredecessor = own.length === 0 || own.some((receipt) => fileOf(receipt) === configFile)
   return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
 }
@@ -245,7 +263,7 @@ function recoverRecords(
   known: readonly Receipt[],
 ): void {
   const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
-  // A Proxmox storage does not store summaries, so the copy of a known backup may have more to say.
+  // A Proxmox storage does not store summaries, so a copy may carry findings that the known backup lacks.
   const summarized = known.filter(({components}) => components !== undefined)
   const latest = newestOf(summarized)
   if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)

@@ -19,12 +19,13 @@ import {ScanBatch, scanTarget} from './scan.js'
 /** A little less than a day, so that a nightly run that starts a minute early does not skip its reads. */
 const DAILY_MS = 22 * 3_600_000
 const PARALLEL_SCANS = 4
-/** How much `status` reads while someone waits: about two minutes on a hard disk. */
+/** The most data that `status` verifies while the user waits: about two minutes of reading on a hard disk. */
 export const INTERACTIVE_BYTES = 2e10
 
 /**
- * Scans targets, reads what needs to be read, and reviews the findings. Failures are recorded in the catalog.
- * @param budgetBytes the most to read in total. With a budget, the daily rereads are left to the next backup or the daemon.
+ * Scans targets, verifies the replicas that are due, and updates the findings. Failures are recorded in the catalog.
+ * @param budgetBytes the most to read in total. With a budget, the daily rereads are left to the next backup or the
+ * daemon.
  */
 export async function refreshTargets(
   autopilot: Autopilot,
@@ -50,7 +51,11 @@ export async function refreshTargets(
   if (!signal.aborted) reviewAll(autopilot)
 }
 
-/** Reads the replicas that have changed, the newest one if it was never read, and those that were read longest ago, within `read_back`. */
+/**
+ * Verifies changed replicas, the newest replica if it was never read, and then the least recently read ones within the
+ * `read_back` budget. Damage is recorded in the catalog. Fails with the destination's failure if a read or scan cannot
+ * be done.
+ */
 export function scrubTarget(
   autopilot: Autopilot,
   target: Target,
@@ -87,7 +92,7 @@ export function scrubTarget(
     }
 
     if (destination.isPooled) {
-      // The repository keeps the budget for its data itself. Any routine read starts its daily check.
+      // A repository manages its own read budget, and any routine read triggers its daily check.
       const today = replicas.filter((replica) => isRecent(replica) && timing.now() - replica.receipt.time > DAILY_MS)
       const count = Math.max(0, Math.ceil(replicas.length * dailyShare(undefined, 0)) - today.length)
       for (const {receipt} of oldest.slice(0, count)) yield* read(receipt)
@@ -102,7 +107,10 @@ export function scrubTarget(
   })
 }
 
-/** A replica can only be read completely, so each read postpones the next one by the time that its bytes take from the budget. */
+/**
+ * Rereads replicas within the budget. A replica can only be read completely, so each read delays the next one in
+ * proportion to its size.
+ */
 function rereadWithinBudget(
   {catalog, settings, state, timing}: Autopilot,
   target: Target,
@@ -119,7 +127,7 @@ function rereadWithinBudget(
   const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
   const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
   const targetBytes = Math.max(1, bytesOf(target))
-  // Disks that take turns at one path each have their own budget.
+  // Rotated disks that are mounted at the same path each have their own read budget.
   const {address, medium} = catalog.scan(target) ?? {}
   const key = `read-back ${JSON.stringify([target.name, address, medium])}`
 
@@ -127,7 +135,8 @@ function rereadWithinBudget(
     if (cycleMs === Infinity) return ok()
     const now = timing.now()
     const recorded = state.lastTime(key) ?? now
-    // A time beyond one cycle comes from a smaller budget or a wrong clock.
+    // Reset a due time that is more than one cycle ahead. It comes from an earlier, smaller budget or from a wrong
+    // clock.
     let dueAt = recorded > now + cycleMs ? now : Math.max(recorded, now - MAX_CATCH_UP_DAYS * DAY_MS)
     for (const receipt of receipts) {
       if (dueAt > now) break
@@ -140,7 +149,10 @@ function rereadWithinBudget(
   })
 }
 
-/** Reads a replica and records the result. Returns why it is not usable; undefined if it is. */
+/**
+ * Verifies a replica and records the result. Returns a description of the damage, or undefined if there is none. Fails
+ * like `Destination.verify`.
+ */
 export function readReplica(
   autopilot: Autopilot,
   target: Target,

@@ -20,13 +20,14 @@ const MIN_GAIN = 1.1
 
 /** The options of a run that stores backups or copies. */
 export interface StoreOptions extends RunOptions {
-  /** Set by the run for its steps. */
+  /** The scan batch that all steps of the run share. */
   readonly batch?: ScanBatch
 }
 
 /**
- * Stores one replica, for a backup or a copy, and records its receipt. If the destination is full, this deletes what retention
- * allows and tries once more.
+ * Stores one replica, for a backup or a copy, and records its receipt. If the destination is full, deletes expired
+ * replicas and retries once. Fails with `no-capacity` if there is still no space, or with the failure of the
+ * destination or of `send`.
  * @param send writes and commits the data
  */
 export function storeReplica<T extends {readonly stored: Listed}>(
@@ -70,7 +71,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
   })
 }
 
-/** Adds the numbers and the next step to the failure of a full disk. */
+/** Adds backup sizes and a next step to the failure for a full disk. */
 function withSpaceFacts(
   {catalog}: Autopilot,
   target: Target,
@@ -99,7 +100,9 @@ function withSpaceFacts(
   return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: steps.join('. '), details}
 }
 
-/** Records a replica that was just stored and read back. It takes the place of any other replica of the same backup. */
+/**
+ * Records a replica that was just stored and verified. It replaces any other replica of the same backup at that target.
+ */
 export function recordStored({catalog, timing}: Autopilot, target: Target, stored: Listed): void {
   const {objectId, receipt} = stored
   for (const replica of catalog.replicas(target)) {

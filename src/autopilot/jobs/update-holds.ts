@@ -7,8 +7,9 @@ import type {Target} from '../settings/target.js'
 const RECENT_UPDATES = 200
 
 /**
- * Returns the holds that updates cause at a target. The backup from before an update is a rollback point for `keep_snapshot`, and
- * for longer if the last update has left the service broken. Such backups do not use up the places of `keep_last`.
+ * Returns the holds that updates cause at a target. The backup from before an update is a rollback point for
+ * `keep_snapshot`, and for longer if the last update has left the service broken. Such backups do not count toward
+ * `keep_last`.
  */
 export function updateHolds(
   {settings, state, timing}: Autopilot,

@@ -25,7 +25,7 @@ export interface FoundBackups {
 }
 
 interface Search {
-  /** True to act as if the primary destination were lost. */
+  /** True to ignore the primary destination, as if it were lost. */
   readonly skipsPrimary?: boolean
   /** The VMID of a guest according to the signed bundle. */
   readonly vmid: number | undefined
@@ -41,7 +41,8 @@ export function findBackups(
   {skipsPrimary = false, vmid}: Search,
 ): Async<FoundBackups> {
   const {catalog, installation, settings, timing} = autopilot
-  // Without a signing key no backup can be verified, and the user has agreed to that. A Proxmox storage has no signatures.
+  // Accept unsigned backups if there is no signing key, which the user has agreed to, or on a Proxmox storage, which
+  // has no signatures.
   const hasKey = fs.existsSync(installation.keyFile ?? '')
   const unsigned = new Set<Backup>()
   const find = async (): Promise<Result<FoundBackups, Failure>> => {
@@ -63,7 +64,8 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // The catalog takes no findings from the backups of a config file that still exists, so the receipt is read too.
+    // Read the findings from the receipt too, because the catalog does not import them from the backups of a config
+    // file that still exists.
     const findings = [
       ...catalog.openFindings(service.name),
       ...(newest.from === undefined ? [] : (newest.findings ?? [])),
@@ -80,7 +82,10 @@ export function findBackups(
   return new ResultAsync(find())
 }
 
-/** Any user who may back up a guest can write the note that names a service, but only into a backup with that guest's VMID. */
+/**
+ * True if a backup has another VMID than the service's guest. Any user who may back up a guest can write the note that
+ * names a service, but cannot choose the VMID.
+ */
 function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined): boolean {
   return (
     vmid !== undefined && isProxmoxStorage(target) && isUnproven(backup) && parseBackupVolume(backup.id)?.vmid !== vmid

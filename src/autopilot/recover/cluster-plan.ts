@@ -26,14 +26,17 @@ export interface ClusterRequest {
   readonly guests: readonly SavedGuest[]
   /** The values of `--map`. */
   readonly map: readonly string[]
-  /** Checks folders and devices, and restores what only root may set. Without it, such guests are blocked or lose them. */
+  /**
+   * SSH access to the nodes, for checking folders and devices and restoring root-only settings. Without it, guests that
+   * need those are blocked or lose them.
+   */
   readonly ssh?: NodeShell
 }
 
 /**
- * Plans the cluster side of a recovery, with GET requests only. Plan again after `before` is applied: only then is it known
- * whether a network storage answers, and how much free space it has.
- * @returns `usage` for a wrong `--map`, `check-failed` for a malformed export
+ * Plans the cluster side of a recovery, with GET requests only. Plan again after `before` is applied: only then is it
+ * known whether a network storage answers, and how much free space it has. Fails with `usage` for a wrong `--map`, with
+ * `check-failed` for a malformed export, and like `readTarget`.
  */
 export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<ClusterPlan, Failure> {
   const {ssh} = request
@@ -46,7 +49,7 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const available = {...namesIn(target.present), node: target.nodes.map(({name}) => name)}
     const chosen = yield* parseUserMap(request.map, old, {
       ...available,
-      // An old name is also allowed if the recovery creates it again.
+      // `--map` may also point to an old name, if the recovery recreates that storage or bridge.
       storage: [...available.storage, ...namesIn(saved).storage],
       bridge: [...available.bridge, ...old.bridge],
     })

@@ -21,7 +21,10 @@ interface Wanted {
   readonly backup?: Backup | undefined
 }
 
-/** Plans the cluster with the guests among these services, and blocks those that the login and SSH together cannot restore. */
+/**
+ * Plans the cluster and the guests among these services, and blocks the guests that neither the login nor SSH can
+ * restore. Fails like `planCluster`, or if the cluster cannot be reached.
+ */
 export function planWithGuests(
   autopilot: Autopilot,
   bundle: Bundle,
@@ -50,7 +53,7 @@ export function planWithGuests(
         continue
       }
 
-      // A guest that exists is checked too, because a drill acts as if it were gone.
+      // Check existing guests too, because a drill pretends that they are gone.
       const route =
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
@@ -81,9 +84,9 @@ interface Placing {
 }
 
 /**
- * Plans a guest again if its archive has another configuration than the bundle, which describes only the newest backup at the
- * primary destination. Fails with `refused` if the guest cannot come back.
- * @param notes receives what the first plan could not know
+ * Plans a guest again if the configuration in its archive differs from the bundle, which describes only the newest
+ * backup at the primary destination. Fails with `refused` if the guest cannot be restored.
+ * @param notes receives the notes that the first plan could not know about
  */
 export function placeArchivedGuest(placing: Placing, savedConfig: string, notes: Note[]): Async<Recovery> {
   const {autopilot, bundle, plan, planned} = placing
@@ -123,7 +126,7 @@ export function unsavedGuests({deployment, exportFiles, guests}: Bundle): Note[]
     })
 }
 
-/** A copy outside of the Proxmox storages reaches its node over SSH. */
+/** Returns why a guest's copy cannot be sent to its node. A copy outside of the Proxmox storages needs SSH for that. */
 async function transferObstacle(
   pve: Pve,
   node: string,
@@ -138,7 +141,7 @@ async function transferObstacle(
   }
 }
 
-/** Asks each question only once, because an SSH connection to an unreachable node takes until its timeout. */
+/** Caches the results of SSH commands, because each connection to an unreachable node waits for its timeout. */
 function remembered(ssh: NodeShell): NodeShell {
   const answers = new Map<string, ReturnType<NodeShell>>()
   return (node, words) => {

@@ -27,15 +27,15 @@ done`
 /** Prints each path that does not exist. */
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
-/** A restore leaves these folders alone. */
+/** Folders that a restore never changes, so they do not count as existing data. */
 const UNTOUCHED: ReadonlySet<string> = new Set(['lost+found', DISPLACED_FOLDER])
 
-/** Containers mount these files of their host, which every new installation has. */
+/** Matches host files that containers often mount, and that every new installation has. */
 const HOST_FILE = /^\/etc\/(?:localtime|timezone|hosts|hostname|resolv\.conf|machine-id|passwd|group|os-release)$/
 
 export interface HostSurvey {
   readonly hostname: string
-  /** What a restore would replace, as a sentence. Absent if there is nothing. */
+  /** A sentence about the existing data that a restore would replace. Absent if there is none. */
   readonly conflict?: string
 }
 
@@ -59,7 +59,7 @@ export function surveyHost(
 ): Async<HostSurvey> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // The folders that lead to an own path are not empty, but must contain nothing else.
+  // The parent folders of the recovery's own paths are not empty, but must contain nothing else.
   const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
   const isForeign = (entry: string): boolean =>
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
@@ -78,7 +78,10 @@ export function surveyHost(
   })
 }
 
-/** The data of a guest need not be at any path, so its driver is asked whether a restore would overwrite something. */
+/**
+ * True if a restore would overwrite an existing guest. The driver is asked, because a guest's data need not be at any
+ * path.
+ */
 function replacesGuest(
   autopilot: Autopilot,
   service: ServiceSettings,

@@ -8,25 +8,31 @@ import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
 import {restoreStep, STEPS} from './types.js'
 
-/** How long restored data counts as unused. After that it may have new contents, and belongs to the user. */
+/**
+ * How long restored data counts as unused, so that the recovery may still replace it. After that, it may have new
+ * contents.
+ */
 const UNUSED_MS = 3_600_000
 
 /** One command that plans, continues or retries a recovery. */
 export interface RecoveryAttempt {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
-  /** When the command began, in ms since 1970. Data stays the recovery's own for as long as the command works. */
+  /** When the command began, in ms since 1970. Restored data counts as unused for as long as the command runs. */
   readonly since: number
 }
 
 /** A guest that a recovery has restored, and that is the host of a service. */
 export interface RecoveredHost {
   readonly guest: string
-  /** True if the recovery may still replace the files of the service in it. */
+  /** True if the recovery may still replace the service's files inside this guest. */
   readonly isOwn: boolean
 }
 
-/** True if data that came back at this time (ms since 1970) still belongs to the recovery. */
+/**
+ * True if data that was restored at this time (ms since 1970) still counts as unused, so that the recovery may replace
+ * it.
+ */
 export function isUnused({since}: Pick<RecoveryAttempt, 'since'>, time: number | undefined): boolean {
   return time !== undefined && since - time < UNUSED_MS
 }
@@ -56,7 +62,9 @@ export function recoveredHost(
   return undefined
 }
 
-/** Records that a restored guest is about to run for the first time. It may have waited for hours, while others were restored. */
+/**
+ * Records the first start of a restored guest. It may have stayed stopped for hours while other guests were restored.
+ */
 export async function recordFirstStart(
   {state, timing}: Autopilot,
   pve: Pve,

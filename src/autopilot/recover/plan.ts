@@ -37,7 +37,10 @@ interface Candidate {
   readonly found: Result<Backup, Failure>
 }
 
-/** Plans a recovery. It lists the destinations and asks the hosts and the cluster, but reads no backup and changes nothing. */
+/**
+ * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but reads no backup and changes
+ * nothing. Fails with `not-found` if `--only` names an unknown service, and like `planWithGuests`.
+ */
 export function planRecovery(planning: Planning): Async<RecoveryPlan> {
   const {autopilot, bundle, request} = planning
   return safeTry(async function* () {
@@ -81,7 +84,10 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
   })
 }
 
-/** The container of a deployed autopilot is left out, because it would run every job a second time. */
+/**
+ * Selects the services to recover. The container of a deployed autopilot is skipped, because restoring it would make
+ * every job run twice.
+ */
 function selectServices(
   settings: AutopilotSettings,
   {deployment, guests}: Bundle,
@@ -100,7 +106,7 @@ function selectServices(
   return ok(stored.filter(({name}) => wanted.includes(name)))
 }
 
-/** Chooses the backup of a service, and adds to `manual` what it lacks. */
+/** Chooses the backup of a service, and adds a note to `manual` for anything that the backup lacks. */
 async function chooseFor(
   {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
   service: ServiceSettings,
@@ -125,11 +131,11 @@ async function chooseFor(
     manual.push({
       subject,
       message,
-      hint: `To restore the state from before: ${restoreCommand(subject, held.backup.id)}`,
+      hint: `To restore the backup from before that change: ${restoreCommand(subject, held.backup.id)}`,
     })
   }
 
-  // The recovery works with a copy of the config file, so the original one is no foreign origin.
+  // The recovery works with a copy of the config file, so backups made with the original file do not count as foreign.
   const doubts = doubtsAbout(backup, autopilot.timing.now(), backup.place).filter(
     (doubt) => !doubt.endsWith(OTHER_FILE),
   )
@@ -197,7 +203,7 @@ async function planFiles(
   const hint =
     planning.request.before === undefined
       ? `To restore it anyway: ${restoreCommand(name, backup.id)}`
-      : 'Move the present files away, and run this recovery again'
+      : 'Move the existing files elsewhere, and run this recovery again'
   const planned: PlannedService = {name, kind: 'files', action: 'restore', backup}
   if (isRehearsal === true) return planned
   const survey = await surveyHost(autopilot, service, backup, [])
@@ -230,8 +236,9 @@ function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn
 }
 
 /**
- * Dependencies come first. Services that need no late restore come before the others, because one of them may be their host.
- * Older backups come before newer ones, so that a folder that two services share ends up with the newer files.
+ * Sorts services for the recovery. Dependencies come first. Services that can be restored early come before the others,
+ * because one of them may be their host. Older backups come before newer ones, so that a folder that two services share
+ * ends up with the newer files.
  */
 function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {
   const needs = dependencies(settings)
@@ -268,7 +275,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
     notes.push({
       subject: 'autopilot',
       message: `the recovery uses the copies in ${bundle.destination}, so the primary destination may be lost`,
-      hint: 'Connect or replace it. The status reports missing backups until you run: homelab autopilot backup run',
+      hint: 'Connect or replace the primary destination. The status reports missing backups until you run: homelab autopilot backup run',
     })
   }
 

@@ -7,7 +7,10 @@ export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan |
   return state.step(run, STEPS.plan)?.result?.['plan'] as RecoveryPlan | undefined
 }
 
-/** Returns the recorded plan, with the places that its guests got once the storages and bridges were back. */
+/**
+ * Returns the recorded plan, updated with the guest placements that were made once the storages and bridges were
+ * restored.
+ */
 export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const plan = recordedPlan(state, run)!
   const {guests = [], mapping = plan.mapping} = resultOf(state, run, STEPS.before)
@@ -46,13 +49,19 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
   return state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
 }
 
-/** Returns the result of the last successful step, if it has left a service as it came back with its guest. */
+/**
+ * Returns the result of the last successful restore step, if it kept a service's files as they were restored inside its
+ * guest.
+ */
 export function cameWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result as StepResult | undefined
   return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
 }
 
-/** True if the last recovery that has restored a service had the same `--before`. Another one may have restored forged data. */
+/**
+ * True if the last recovery that restored a service used the same `--before`. A recovery with another value may have
+ * restored forged data.
+ */
 export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
   const step = restoreSteps(state, service).find(({result}) => result?.['restoreRun'] !== undefined)
   return step === undefined || recordedPlan(state, step.run)?.request.before === before

@@ -7,8 +7,8 @@ import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
 export interface ServiceReport {
   readonly service: string
   /**
-   * `unchecked`: back, but stopped as before or without a health check. `unhealthy`: its data is back, but it does not work.
-   * `failed`: not back. `open`: the recovery was interrupted first.
+   * The outcome for the service. `unchecked`: restored, but stopped as before or without a health check. `unhealthy`:
+   * restored, but not working. `failed`: not restored. `open`: the recovery was interrupted first.
    */
   readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
   readonly vmid?: number
@@ -20,7 +20,7 @@ export interface ServiceReport {
 }
 
 export interface RecoveryReport {
-  /** True if every selected service is back, none is known to be unhealthy, and every other step has succeeded. */
+  /** True if every selected service was restored, none is known to be unhealthy, and every other step has succeeded. */
   readonly ok: boolean
   readonly services: readonly ServiceReport[]
   /** The steps for the cluster settings and for the autopilot. */

@@ -27,7 +27,7 @@ const BOOT_MS = 120_000
 const BOOT_PAUSE_MS = 5000
 const KEPT: StepResult = {message: 'the guest exists, and was left as it is', isKept: true}
 
-/** What a step of a recovery needs to work on one service. */
+/** The context that a recovery step needs to work on one service. */
 export interface ServiceWork extends RecoveryAttempt {
   readonly run: string
   readonly plan: RecoveryPlan
@@ -35,7 +35,11 @@ export interface ServiceWork extends RecoveryAttempt {
   readonly service: ServiceSettings
 }
 
-/** Restores a service in a run of its own, or continues that run. A finished restore is never repeated. */
+/**
+ * Restores a service in a run of its own, or continues that run. A finished restore is never repeated. Fails with
+ * `refused` if the plan blocks the service or its host has other data, like `findBackups`, or with the failure of the
+ * restore.
+ */
 export function restoreService(work: ServiceWork): Async<StepResult> {
   const {autopilot, planned, run, service} = work
   const {action, name, reason} = planned
@@ -65,7 +69,8 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
 }
 
 /**
- * Fails with `refused` if the host has foreign data. Returns a result if its guest has brought back newer data than the backup.
+ * Fails with `refused` if the host has data that the recovery did not write. Returns a result if the restored guest
+ * already contains newer data than the backup.
  * @param hasBegun true if an earlier attempt may have written the data that is there
  */
 function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
@@ -96,7 +101,10 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
   })
 }
 
-/** Returns what this run has written for other services on the same host. Earlier restores may have new data by now. */
+/**
+ * Returns the restores that this run has done for other services on the same host. Those of earlier runs may have new
+ * data by now.
+ */
 function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
   const {autopilot, plan, run, service} = work
   const {settings, state} = autopilot
@@ -109,7 +117,10 @@ function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefin
   })
 }
 
-/** `depends_on` can force an older backup to be restored after a newer one with the same folder. */
+/**
+ * Returns a note for each service whose files were overwritten by an older backup. `depends_on` can force that order
+ * for a shared folder.
+ */
 function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
   const written = writtenPaths(work.service, backup)
   return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
@@ -134,7 +145,10 @@ function awaitHost(work: ServiceWork, backup: Backup): Async<HostSurvey> {
   return new ResultAsync(until(survey, {clock: timing, deadline, late: () => last, pauseMs: BOOT_PAUSE_MS, signal}))
 }
 
-/** @param begun the run of an earlier attempt */
+/**
+ * Restores a service from a backup.
+ * @param begun the run of an earlier attempt
+ */
 async function restoreFrom(
   work: ServiceWork,
   backup: Backup,
@@ -147,7 +161,7 @@ async function restoreFrom(
   const order: RestoreOrder = {...targetOf(work), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
-    // Ordering an interrupted restore again continues it, with the present mapping.
+    // Requesting an interrupted restore again resumes it, with the current mapping.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
     state.setProgress(run, restoreStep(name), {restoreRun: id})
     return id

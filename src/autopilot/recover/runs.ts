@@ -25,7 +25,7 @@ export interface RecoveryOptions extends RunOptions {
   readonly bundle: Bundle
   /** When the command began to work on the run, in ms since 1970. */
   readonly since: number
-  /** Called only if the plan has a cluster. */
+  /** Returns the settings for applying cluster resources. Called only if the plan has a cluster. */
   applySettings(): Promise<Pick<ApplySettings, 'keepSecret' | 'staged'>>
   /** Installs the config file of the autopilot, with its secrets. */
   install(plan: RecoveryPlan): Result<StepResult, Failure>
@@ -39,7 +39,10 @@ interface Target {
 export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   protected readonly kind = 'recover'
 
-  /** Records a plan and returns its run. An unfinished recovery is given up, because the plan has taken over its restores. */
+  /**
+   * Records a plan and returns its run. An unfinished recovery is abandoned, because the new plan takes over its
+   * restores.
+   */
   record(plan: RecoveryPlan): string {
     const {state} = this.autopilot
     return state.transaction(() => {
@@ -66,7 +69,10 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
     return undefined
   }
 
-  /** Later steps depend on each outcome, so only an interruption leaves a step open. A new plan retries the failed ones. */
+  /**
+   * Only an interruption leaves a step open, because later steps depend on each outcome. A new plan retries the failed
+   * steps.
+   */
   protected override outcomeOf({kind}: Failure): Outcome {
     return kind === 'interrupted' || kind === 'terminated' ? 'unknown' : 'failed'
   }
@@ -76,7 +82,7 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 
   protected async work(run: string, {name}: Target, options: RecoveryOptions): Promise<Result<StepResult, Failure>> {
-    // Each step changes the cluster, so nothing that an earlier one has read is still valid.
+    // Start each step with fresh caches, because earlier steps have changed the cluster.
     const autopilot = this.autopilot.anew()
     const plan = currentPlan(autopilot.state, run)
     options.onPhase?.(name)
@@ -99,13 +105,16 @@ export class RecoveryRuns extends Runs<Target, StepResult, RecoveryOptions> {
   }
 }
 
-/** Keeps copies out of the folders whose disks are not back. The primary destination starts again, so that backups never stop. */
+/**
+ * Blocks copies to folders whose disks are not mounted yet. The primary destination is not blocked, so that backups
+ * never stop.
+ */
 async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   const notes: Note[] = []
   for (const copy of autopilot.settings.copies) {
     const root = RepositoryFolder.of(copy.backup)?.root
     if (root === undefined || !(await requireAdoption(root, copy, autopilot))) continue
-    const hint = `Mount its disk. For a new disk, then run: ${adoptCommand(copy)}`
+    const hint = `Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({subject: copy.name, message: `${root} has no backups, so it receives no copies yet`, hint})
   }
 
@@ -151,7 +160,7 @@ function restoreSettings(autopilot: Autopilot, run: string, step: string, option
 
     const unadded = yield* addStorages(yield* await autopilot.cluster(), bundle, proposed)
     const applied = yield* apply((yield* replan()).before)
-    // Only now is it known which storages answer, and which files they have.
+    // Plan the guests again, because only now is it known which storages answer and which files they have.
     const {guests, manual, mapping} = yield* replan()
     return ok<StepResult>({...applied, guests, mapping, manual: [...unadded, ...applied.manual, ...manual]})
   })

@@ -19,7 +19,11 @@ import {restoreStep, type StepResult} from './types.js'
 const STARTUP_MS = 300_000
 const CHECK_PAUSE_MS = 5000
 
-/** Starts a guest that was running before, and waits for the health checks. Other services are started by their restore. */
+/**
+ * Starts a guest that was running before, and waits for the health checks. Other services are started by their restore.
+ * Fails with `refused` if the service or a dependency was not restored, or with the failure of the start or the health
+ * checks.
+ */
 export function startService(work: ServiceWork): Async<StepResult> {
   const {autopilot, planned, run, service} = work
   const {action, guest, name} = planned
@@ -39,7 +43,10 @@ export function startService(work: ServiceWork): Async<StepResult> {
   })
 }
 
-/** Fails with `refused` if a dependency is not back. A service that starts without its data may delete its own records of it. */
+/**
+ * Fails with `refused` if a dependency was not restored. A service that starts without that data may delete its own
+ * records of it.
+ */
 export function checkDependencies({autopilot, plan, planned, run}: ServiceWork): Result<void, Failure> {
   const {settings, state} = autopilot
   const needed = new Set(dependsOn(settings, planned.name))
@@ -53,7 +60,10 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
   })
 }
 
-/** A guest of another hypervisor comes back stopped. The bundle does not say whether it ran, but its health checks expect that. */
+/**
+ * True if a guest of another hypervisor should be started. It is restored stopped, and the bundle does not say whether
+ * it ran, but its health checks expect it to.
+ */
 function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
   const checks = autopilot.settings.monitoring.services.find(({name}) => name === service.name)
   return autopilot.drivers.source(service).capabilities.asNewGuest && checks !== undefined && isChecked(checks)
@@ -100,7 +110,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`)
-  // A guest that was left as it is has not just been started.
+  // Wait for the health checks only after a restore. A guest that was left unchanged has not just been started.
   const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
 }

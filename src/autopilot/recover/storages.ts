@@ -13,7 +13,10 @@ import type {Mapped, Note} from './cluster/types.js'
 /** Proxmox VE sets `shared` itself for a storage on a server, and rejects it in a request. */
 const UNPORTABLE: ReadonlySet<string> = new Set(['disable', 'nodes', 'shared', 'type'])
 
-/** Returns the storages on backup servers that the cluster does not have yet. Their backups cannot be listed before. */
+/**
+ * Returns the backup storages in the bundle that the cluster does not have yet. Their backups cannot be listed until
+ * they are added. Fails with the failure of the storage request.
+ */
 export function missingStorages(pve: Pve, {storages}: Bundle): Async<BackupStorage[]> {
   return pve
     .repository(StorageRepository)
@@ -38,7 +41,8 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly Mapped[]
           ...(password !== undefined && {password: new Secret(password)}),
           ...(encryptionKey !== undefined && {'encryption-key': new Secret(encryptionKey)}),
         })
-      // An option that the new release rejects must not keep the backups out of reach. The report names the difference.
+      // Retry without the exported options if the new Proxmox VE release rejects one, so that the backups stay
+      // reachable. The report names the difference.
       const added = await add(exportedOptions(settings)).orElse(() => add({}))
       if (added.isErr()) notes.push({subject: `storage ${storage}`, message: added.error.message})
     }
@@ -53,7 +57,10 @@ function newNodes(settings: Settings | undefined, mapping: readonly Mapped[]): s
   return distinct(splitList(settings?.['nodes']).map((name) => renamed(name))).join(',')
 }
 
-/** A recovery never changes an existing storage, so it must be complete from the start. */
+/**
+ * Returns all exported options of a storage. It must be created with them, because a recovery never changes an existing
+ * storage.
+ */
 function exportedOptions(settings: Settings = {}): Record<string, string> {
   const usable = Object.entries(settings).filter(([key, value]) => !UNPORTABLE.has(key) && !isMasked(value))
   return Object.fromEntries(usable.map(([key, value]) => [key, String(value)]))

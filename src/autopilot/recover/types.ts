@@ -14,12 +14,12 @@ export interface RecoveryRequest {
 
 export interface PlannedService {
   readonly name: string
-  /** `system`: the configuration of a host, which is restored to a folder and never applied. */
+  /** The kind of service. `system` is the configuration of a host, which is restored to a folder and never applied. */
   readonly kind: 'files' | 'guest' | 'system'
   /** `keep`: the guest exists, and no recovery on this machine has restored it. `blocked`: see `reason`. */
   readonly action: 'blocked' | 'keep' | 'restore'
   readonly reason?: Note
-  /** Absent if there is none, or if it is on a storage that the recovery has to add first. */
+  /** The backup to restore. Absent if there is none, or if it is on a storage that the recovery has to add first. */
   readonly backup?: Backup
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   /** Set for files that are restored once the guests run, because their host or a dependency may be a guest. */
@@ -34,13 +34,13 @@ export interface RecoveryPlan {
   readonly bundle: {readonly time: string; readonly destination: string}
   /** False for an installation without Proxmox VE, and if `--only` names no guest. */
   readonly hasCluster: boolean
-  /** In the order in which they are started. */
+  /** The services, in the order in which they are started. */
   readonly services: readonly PlannedService[]
   readonly mapping: readonly Mapped[]
-  /** Reasons not to start. */
+  /** Problems that prevent the recovery from starting. */
   readonly problems: readonly Note[]
   readonly warnings: readonly Note[]
-  /** Steps that need a person. */
+  /** Steps that the user has to do by hand. */
   readonly manual: readonly Note[]
 }
 
@@ -50,7 +50,7 @@ export interface StepResult {
   readonly message?: string
   readonly hint?: string
   readonly manual?: readonly Note[]
-  /** The guests and the mapping as they were planned again, once the storages and bridges were back. */
+  /** The guests and the mapping from the second planning pass, after the storages and bridges were restored. */
   readonly guests?: readonly GuestPlan[]
   readonly mapping?: readonly Mapped[]
   /** The run that restores the service. It is recorded before that run changes anything. */
@@ -61,11 +61,11 @@ export interface StepResult {
   readonly backupTime?: number
   /** The config file, if it was installed with all of its files. */
   readonly installedFile?: string
-  /** Set by a start whose health checks have passed. */
+  /** Set if the service was started and its health checks passed. */
   readonly isHealthy?: true
 }
 
-/** The steps that belong to no service. Service names contain no blanks, so the names cannot collide. */
+/** The names of the steps that belong to no service. They contain spaces, so they cannot collide with service names. */
 export const STEPS = {
   plan: 'make the plan',
   before: 'restore cluster settings',

@@ -12,14 +12,14 @@ import type {DestinationSettings} from '../settings/settings.js'
 
 const MAX_BYTES = 16_384
 
-/** The variables of restic. */
+/** The environment variables for restic. */
 export interface Variables {
   readonly variables?: Readonly<Record<string, string>>
   /** The contents of the files that variables name, such as a certificate, by the name of the variable. */
   readonly files?: Readonly<Record<string, string>>
 }
 
-/** What opens a destination on another machine. Either `folder` or `repository` is set. */
+/** The address and credentials that open a destination from another machine. Either `folder` or `repository` is set. */
 export interface Access extends Variables {
   readonly folder?: string
   readonly repository?: string

@@ -5,7 +5,7 @@ export interface BundledGuest {
   readonly service: string
   readonly vmid: number
   readonly type: 'lxc' | 'qemu'
-  /** Empty if the bundle was made from a kit alone. */
+  /** The node that the guest was on. Empty if the bundle was made from a recovery kit alone. */
   readonly node: string
   readonly wasRunning: boolean
   /** The configuration in its newest backup, as `vzdump/extractconfig` prints it. Empty if it could not be read. */
@@ -16,7 +16,7 @@ export interface BundledGuest {
 export interface BackupStorage {
   readonly storage: string
   readonly type: string
-  /** By their API names: `server`, `datastore`, `export`, `username`, `fingerprint`. */
+  /** The storage options, by their API names: `server`, `datastore`, `export`, `username`, `fingerprint`. */
   readonly options: Readonly<Record<string, string>>
   readonly password?: string
   /** The contents of the key file of a Proxmox Backup Server storage. */
@@ -31,11 +31,14 @@ export interface NodeFile {
   readonly base64: string
 }
 
-/** What a destination holds besides the backups, so that the homelab can be rebuilt from it. */
+/**
+ * The recovery bundle: the data that a destination holds besides the backups, so that the homelab can be rebuilt from
+ * it.
+ */
 export interface Bundle {
-  /** When it was stored, in ms since 1970. */
+  /** When the bundle was stored, in ms since 1970. */
   readonly time: number
-  /** Name of the destination that it was read from; `backup` for the primary one. */
+  /** Name of the destination that the bundle was read from; `backup` for the primary one. */
   readonly destination: string
   /** The export of the cluster, by relative path. Empty for an installation without Proxmox VE. */
   readonly exportFiles: ReadonlyMap<string, string>
@@ -44,7 +47,7 @@ export interface Bundle {
   readonly storages: readonly BackupStorage[]
   /** The folder with one subfolder of saved system files per node. Absent if the bundle has none. */
   readonly nodeFolder?: string
-  /** What a person has to supply, as phrases: `the secret notifications.0.token`. */
+  /** The items that the bundle lacks and the user has to supply, such as `the secret notifications.0.token`. */
   readonly lacks: readonly string[]
   /** The client context of the lost cluster, without its login. */
   readonly context?: {readonly endpoints: readonly string[]; readonly ssh?: SshSettings}

@@ -18,12 +18,12 @@ export interface ClusterMap {
   readonly storages: readonly StorageDefinition[]
   /** The node of each backup, by volume ID. */
   readonly backups: ReadonlyMap<string, string>
-  /** Lacks the guests whose node does not answer. */
+  /** The configuration of each guest, except for guests whose node does not answer. */
   readonly configs: ReadonlyMap<Guest, GuestConfig>
 }
 
 interface GuestConfig {
-  /** The storages that hold its disks. */
+  /** The storages that hold the guest's disks. */
   readonly storages: readonly string[]
   readonly addresses: readonly string[]
 }

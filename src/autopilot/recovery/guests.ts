@@ -43,7 +43,7 @@ export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async
       const newest = withConfigs ? newestIntact(autopilot, primaryTarget(settings, service))?.id : undefined
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)
-        // The hash of the cloud-init password is a secret, and a restore takes it from the backup.
+        // Remove the hash of the cloud-init password, which is a secret. A restore takes it from the backup.
         if (text.isOk())
           known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
       }

@@ -26,7 +26,7 @@ import type {ClusterMap} from './cluster-map.js'
 
 /** Finds out which machines and storages a service or a destination depends on. */
 export class Locations {
-  /** The results of `#onSameFilesystem` by destination name, because it reads the scans of all services. */
+  /** Caches `#onSameFilesystem` by destination name, because that reads the scans of all services. */
   readonly #sharing = new Map<string, readonly Location[]>()
 
   constructor(
@@ -34,7 +34,7 @@ export class Locations {
     readonly cluster: ClusterMap,
   ) {}
 
-  /** This machine's name as a node of the cluster, or nothing. */
+  /** The node name of this machine, or an empty list if it is not a node of the cluster. */
   get ownNodes(): string[] {
     return this.cluster.nodes.filter((node) => node === ownName())
   }
@@ -139,7 +139,10 @@ export class Locations {
     return locations
   }
 
-  /** A machine such as a NAS may be a guest itself. It then also depends on its host and the storages of its disks. */
+  /**
+   * Extends the location of a machine that is itself a guest, such as a virtual NAS, with its host and the storages of
+   * its disks.
+   */
   #asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
     const matching = guests.filter((guest) =>
@@ -168,7 +171,7 @@ function localDevices(services: readonly ServiceSettings[]): number[] {
     try {
       return fs.statSync(folder).dev
     } catch {
-      // The next backup reports a source that cannot be read.
+      // Ignore a source that cannot be read. The next backup reports it.
       return []
     }
   })

@@ -9,7 +9,7 @@ import type {Component} from '../settings/component.js'
 import type {NodeFile} from './bundle.js'
 
 const LINE = /^((?:\/[\w@+-][\w.@+-]*)+) ([\w+/=]*)$/
-/** Mount options and APT sources can contain a login. */
+/** Matches the credentials that mount options and APT sources can contain. */
 const LOGINS = /(?<=\bpass(?:word2?)?=|\bsecret=)[^\s,]+|(?<=:\/\/[^\s/:@]+:)[^\s/@]+(?=@)/g
 
 export interface NodeFiles {

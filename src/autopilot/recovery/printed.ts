@@ -10,13 +10,18 @@ const PRINTED = 'recovery kit'
 
 /** The record of a printed recovery kit. It contains no secrets. */
 export interface PrintedKit {
-  /** Absent if the kit contains the config itself. */
+  /** The destination that the kit leads to. Absent if the kit contains the config itself. */
   readonly destination?: string
-  /** Set if `--destination` chose it. */
+  /** Set if the destination was chosen with `--destination`. */
   readonly isChosen?: true
-  /** The names of the copy targets in its config. Absent if it has no config, or is from an earlier version. */
+  /**
+   * The names of the copy targets in the kit's config. Absent if the kit has no config, or is from an earlier version.
+   */
   readonly targets?: readonly string[]
-  /** A digest for each section of the kit, so that a section that cannot be read today raises no reminder. */
+  /**
+   * A separate digest for each section of the kit, so that a section that cannot be read right now does not trigger a
+   * reminder to reprint.
+   */
   readonly digests: Readonly<Record<string, string>>
 }
 
@@ -43,14 +48,17 @@ export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonl
 
 /** Returns the digest of a section of a kit. The hash is slow, which protects short passwords against guessing. */
 export function sectionDigest(section: unknown): string {
-  // rclone gets a new token every hour, and writes it into its file.
+  // Ignore rclone's token, because rclone writes a new one to its config file every hour.
   const text = JSON.stringify(section ?? '', (_key, value: unknown) =>
     typeof value === 'string' ? value.replaceAll(/^token *=.*$/gm, '') : value,
   )
   return scryptSync(text, PRINTED, 32).toString('hex')
 }
 
-/** Returns the names of the destinations whose passwords no printed kit leads to. An encrypted bundle contains all of them. */
+/**
+ * Returns the names of the destinations whose passwords cannot be recovered from any printed kit. An encrypted bundle
+ * contains all passwords.
+ */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
   for (const {destination: name, digests} of encrypted.length === 0 ? [] : (printedKits(autopilot) ?? [])) {
@@ -65,7 +73,10 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
   return encrypted.map(({name}) => name)
 }
 
-/** Returns the printed kits that have the present signing key, and certainly open their destinations with the present settings. */
+/**
+ * Returns the printed kits that have the current signing key, and are certain to open their destinations with the
+ * current settings.
+ */
 export async function currentKits(autopilot: Autopilot): Promise<PrintedKit[]> {
   const kits: PrintedKit[] = []
   const key = smallText(autopilot.installation.keyFile)?.trim()

@@ -11,7 +11,7 @@ import {asRoot} from '../programs/guest-programs.js'
 import type {Async} from '../catalog/payload.js'
 import type {BackupStorage} from './bundle.js'
 
-/** The options of storages on servers that a new cluster needs. */
+/** The storage options that a new cluster needs to connect to a storage server. */
 const OPTIONS = [
   'server',
   'port',
@@ -25,7 +25,10 @@ const OPTIONS = [
   'fingerprint',
 ] as const
 
-/** Returns the storages on servers that hold backups, without their secrets, and the fingerprints of their encryption keys. */
+/**
+ * Returns the storages on servers that hold backups, without their secrets, and the fingerprints of their encryption
+ * keys. Fails if the cluster cannot be reached.
+ */
 export function backupStorages(autopilot: Autopilot): Async<ServerStorage[]> {
   return new ResultAsync(autopilot.cluster())
     .andThen((pve) => pve.repository(StorageRepository).list())
@@ -48,7 +51,10 @@ export interface ServerStorage extends BackupStorage {
   readonly keyFingerprint?: string
 }
 
-/** Adds the passwords and keys of Proxmox Backup Server storages, which only SSH can read. `missing` names those that it could not. */
+/**
+ * Adds the passwords and keys of Proxmox Backup Server storages, which can be read only over SSH. `missing` lists those
+ * that could not be read.
+ */
 export async function withStorageSecrets(
   autopilot: Autopilot,
   storages: readonly ServerStorage[],
@@ -91,7 +97,9 @@ export function addCommand(
 
 const secretFile = (storage: string, end: string): string => `/etc/pve/priv/storage/${storage}.${end}`
 
-/** Returns a file that all nodes have; empty if there is none, undefined if it cannot be read. */
+/**
+ * Reads a file that all nodes share. Returns an empty string if it does not exist, and undefined if it cannot be read.
+ */
 async function readOnNode(autopilot: Autopilot, pve: Pve, command: NodeCommand): Promise<string | undefined> {
   const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = (await pve.repository(Inventory).resources('node')).unwrapOr({nodes: []})

@@ -14,21 +14,25 @@ import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
 import {Locations} from './locations.js'
 import {unprintedKeys, unprintedPasswords} from './printed.js'
 
-/** What would be left of each service after one disaster. */
+/** The predicted outcome for each service after one disaster. */
 export interface Scenario {
   readonly lost: string
   readonly survivors: readonly Survivor[]
 }
 
-/** Finds out what would be left if a machine, a storage, a destination or everything at home were lost. */
+/**
+ * Predicts which services and backups would survive the loss of a machine, a storage, a destination or everything at
+ * home.
+ */
 export class Survival {
-  /** Reading it costs a request for each guest. */
+  /** The cached map of the cluster. Reading it costs one request per guest. */
   #cluster: Promise<ClusterMap> | undefined
 
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Fails with `not-found` if nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
+   * Returns the outcome for each service after a loss. Fails with `not-found` if nothing depends on `lost`, and with
+   * the cluster's failure if guests cannot be located.
    * @param lost `home`, `this-computer`, `compromised`, or the name of a node, a host, a storage or a destination
    */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
@@ -53,7 +57,7 @@ export class Survival {
     lost: string,
     cluster: Result<ClusterMap, Failure>,
   ): Promise<Result<readonly Survivor[], Failure>> {
-    // A destination of files may be served by a guest.
+    // Even file backups may depend on the cluster, because a guest may serve their destination.
     const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
@@ -115,7 +119,10 @@ export class Survival {
     return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
   }
 
-  /** @param unprinted the destinations whose passwords may be only on this machine */
+  /**
+   * Returns the locations of a service and its replicas.
+   * @param unprinted the destinations whose passwords may be only on this machine
+   */
   #placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
     const targets = targetsOf(this.autopilot.settings, service)
     return {
@@ -179,7 +186,10 @@ function knownNames(placements: readonly Placement[]): string[] {
   return [...new Set([HOME, HERE, COMPROMISED, ...locations.flatMap((location) => location?.with ?? [])])].sort()
 }
 
-/** A storage is lost together with its whole server, and this machine together with the node that it is. */
+/**
+ * Returns everything that is lost together with a location: a storage with its whole server, and this machine with the
+ * node that it runs as.
+ */
 function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
   if (lost === HERE) return [lost, ...ownNodes]
   const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']

@@ -43,14 +43,14 @@ export function testContents(trial: Trial, {root, scratch}: Omit<TestFolders, 'd
 }
 
 /**
- * Returns the application that a backup has recorded. For an older backup without a record, the original is described instead,
- * because Compose must not read restored files on this machine. Returns the reason if that is not possible either.
+ * Returns the application recorded in a backup. An older backup has no record, so the original application is used
+ * instead, because Compose must not read restored files on this machine. Returns the reason if that fails too.
  */
 function applicationOf({autopilot: {programs}, service}: Trial, root: string): Async<ApplicationRecord | string> {
   return readRecord({folder: path.join(root, METADATA_FOLDER)}, programs).andThen((record) => {
     if (record !== undefined) return okAsync(record)
     return currentRecord(service, programs).orElse(({message}) =>
-      ok(`the backup does not describe them, and the original cannot be read: ${message}`),
+      ok(`the backup does not describe the containers, and the original cannot be read: ${message}`),
     )
   })
 }

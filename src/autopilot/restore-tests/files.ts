@@ -18,7 +18,7 @@ import {freeBytes, isPrivate} from '../state/backup-folder.js'
 import {testContents} from './contents.js'
 import {inPhase, type Tested, type Trial} from './trial.js'
 
-/** A test starts over after an interruption, so it records no progress. */
+/** A restore context that records no progress, because an interrupted test starts over. */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
 /** Entry types that every destination restores. Sockets, for example, are listed but skipped. */
@@ -26,10 +26,14 @@ const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file', 'link'
 
 /** Up to this size, a file is read at once, because a stream would cost far more than the read. */
 const SMALL_FILE_BYTES = 2 ** 16
-/** Small files are compared synchronously, so the daemon gets a turn after this many. */
+/** Yield to the event loop after this many files, because small files are compared synchronously. */
 const FILES_PER_TURN = 200
 
-/** Restores a backup to a temporary folder, compares the files, checks the databases, and starts the containers of a Docker service. */
+/**
+ * Restores a backup to a temporary folder, compares the files, checks the databases, and starts the containers of a
+ * Docker service. Fails with `check-failed` if the backup is faulty, with `no-capacity`, or with the failure of the
+ * restore.
+ */
 export function testInFolder(trial: Trial): Async<Tested> {
   const {autopilot, run, service} = trial
   return safeTry(async function* () {
@@ -49,14 +53,15 @@ function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, F
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
   const needed = `a test of ${formatSize(sizeBytes)} needs twice as much`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
-    hint: 'Free some space there. The backup folder is used as well if no other user or computer can write to it',
+    hint: 'Free some space there. The backup folder is used as well if no other user or machine can write to it',
   })
 }
 
 function restoreAndCheck(trial: Trial, folder: string): Async<Tested> {
   const {autopilot, service, stopwatch} = trial
   return safeTry(async function* () {
-    // An archive can set the mode of its root. The folder above it keeps other users away from restored setuid programs.
+    // Restore into a subfolder of a private folder. An archive can set the mode of its root, and other users must not
+    // reach restored setuid programs.
     const folders = yield* tryFiles(`create ${folder}`, async () => {
       await removeFolder(folder, autopilot.programs)
       fs.mkdirSync(folder, {mode: 0o700})
@@ -83,7 +88,8 @@ function restoreAndCompare({autopilot, backup, open, service}: Trial, folder: st
         // A hint about the folder would be wrong, because the folder is about to be deleted.
         .mapErr(({hint, ...failed}) => (hint === undefined || hint.includes(folder) ? failed : {...failed, hint}))
     )
-    // root can read the files as they are, and containers may insist on their modes.
+    // Leave the file modes unchanged when running as root, which can read everything. Containers may insist on the
+    // original modes.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
     return compareFiles(yield* readFileList(autopilot, service, backup), folder)
@@ -109,7 +115,7 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue
       if (++count % FILES_PER_TURN === 0) await setImmediate()
       const difference = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
-      if (difference !== undefined) return fail('check-failed', `${entry.path} is ${difference} in what was restored`)
+      if (difference !== undefined) return fail('check-failed', `${entry.path} is ${difference} in the restored files`)
     }
 
     return ok(latest.get('file')?.size ?? 0)

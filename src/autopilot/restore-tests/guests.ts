@@ -16,12 +16,16 @@ const BOOT_MS = 600_000
 const CHECK_MS = 300_000
 const PAUSE_MS = 5000
 
-/** Restores a backup as an isolated guest, boots it and runs its health checks. Returns the names of the passed checks. */
+/**
+ * Restores a backup as an isolated guest, boots it and runs its health checks. Returns the names of the passed checks.
+ * Fails with `check-failed` if the guest does not boot or a check fails, or with the failure of the sandbox.
+ */
 export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly string[]> {
   const {autopilot, run, signal, stopwatch, warn} = trial
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
-    // An interrupted attempt of this run may have left a guest. It cannot be in use, because a run tests one service at a time.
+    // Delete any guest that an interrupted attempt of this run has left. It cannot be in use, because a run tests one
+    // service at a time.
     for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
     const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', notTestable(failed)))
     if (baseline.silent !== undefined) warn(onlyStart(baseline.silent))
@@ -43,7 +47,8 @@ function onlyStart(reason: string): string {
 function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async<readonly string[]> {
   const {stopwatch, warn} = trial
   const lacks = guest.lacks?.join(', ') ?? ''
-  // A NAS does not boot without its disks, and a Zigbee service fails without its USB stick, however good the backup is.
+  // Do not blame the backup if the test guest lacks host devices: a NAS does not boot without its disks, and a Zigbee
+  // service fails without its USB stick.
   const excuse = (failed: Failure): Failure =>
     lacks === '' ? failed : notTestable({...failed, message: `${failed.message} (the test guest lacks ${lacks})`})
   return safeTry(async function* () {
@@ -64,7 +69,7 @@ function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async
   })
 }
 
-/** Waits until a shell runs in the guest. For a guest that cannot run one, it returns what shows that the guest has booted. */
+/** Waits until a shell runs in the guest. For a guest that cannot run one, returns the evidence that it has booted. */
 async function boot(
   trial: Trial,
   guest: TestGuest,
@@ -91,12 +96,16 @@ async function boot(
 
 /** Returns the checks that run inside the test guest. */
 function checksOf({healthChecks, service}: Trial, failedUnits: readonly string[]): InsideCheck[] {
-  // A `command` check runs on this machine or over SSH, so it would test the original.
+  // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
+  // guest.
   const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
   return [systemCheck(failedUnits), ...chosen.flatMap((check) => insideCheck(check) ?? [])]
 }
 
-/** If the original cannot be inspected, the previous test shows whether failed units are usual for it. */
+/**
+ * True if the previous test found no failed systemd units. That is the fallback if the original guest cannot be
+ * inspected.
+ */
 function hadNoFailedUnits({autopilot, service}: Trial): boolean {
   const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
   const passed = result?.['checks']
@@ -120,7 +129,7 @@ async function runChecks(
     const output = ran.value.trim()
     const failed = failure('check-failed', `${name}: ${output.split('\n').slice(0, 3).join('; ')}`)
     if (output === '') passed.push(name)
-    // The remaining checks may still find a fault.
+    // Continue after a check that cannot run, because the remaining checks may still find a fault.
     else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
     else if (output === NO_SYSTEMD) continue
     else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed)
@@ -130,7 +139,10 @@ async function runChecks(
   return obstacle === undefined ? ok(passed) : err(obstacle)
 }
 
-/** A fault that the original may have too says nothing about the backup. */
+/**
+ * Marks a test as not testable if the original guest may have the same fault, which would then say nothing about the
+ * backup.
+ */
 function withoutOriginal(failed: Failure): Failure {
   return notTestable({
     ...failed,
@@ -151,7 +163,7 @@ function retry<T>(
     const done = await attempt()
     if (done.isOk()) return signal.aborted ? undefined : done
     const {hint, kind, message} = done.error
-    // A command that times out may hang because of the restored data.
+    // A timeout counts against the backup, because the command may hang due to the restored data.
     const isObstacle = isNotTestable(done.error) && kind !== 'timeout'
     problem = isObstacle
       ? notTestable(failure('check-failed', message, defined({hint})))

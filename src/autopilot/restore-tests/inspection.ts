@@ -30,8 +30,8 @@ const MUST_BE_EMPTY = [
 const PRIVATE_IPC: readonly unknown[] = ['', 'none', 'private', 'shareable']
 
 /**
- * Returns how one of the created containers could reach this machine, or undefined if none can. It judges what Docker has
- * recorded, so it does not depend on how a version of Compose reads its file.
+ * Returns how one of the created containers could reach this machine, or undefined if none can. It checks Docker's own
+ * records, so it does not depend on how Compose interprets its file.
  * @param sources the paths that may be mounted
  */
 export function breachOf(containers: readonly Created[], sources: ReadonlySet<string>): string | undefined {

@@ -3,10 +3,10 @@ import {defined} from '../../domain/defined.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A service of a backup, with what this machine provides for it. */
+/** A Compose service from a backup, with the image and mounts that this machine provides for it. */
 export interface TestService {
   readonly name: string
-  /** The keys of a Compose service. They come from the backup, so they are hostile. */
+  /** The settings of the Compose service. They come from the backup, so they are untrusted. */
   readonly config: Fields
   readonly isJob: boolean
   /** ID of the image on this machine. */
@@ -29,11 +29,14 @@ export interface IsolatedProject {
   readonly services: Readonly<Record<string, Fields>>
   /** The service whose network the others join. */
   readonly owner: string
-  /** For each port on the original host: the port of the container behind it. */
+  /** Maps each published port on the original host to its container port. */
   readonly ports: ReadonlyMap<number, number>
 }
 
-/** The keys that act only inside the container, or restrict it. Every key that is not named in this file is dropped. */
+/**
+ * The Compose keys that a test keeps, because they act only inside the container or restrict it. Keys that this file
+ * does not name are dropped.
+ */
 const KEPT = [
   'cap_drop',
   'command',
@@ -50,16 +53,19 @@ const KEPT = [
   'user',
   'working_dir',
 ]
-/** Containers with these keys do not work without their host, which they must not reach. */
+/** Compose keys that need access to the host, which a test container must not have. */
 const NEEDS_HOST = ['devices', 'gpus', 'pid', 'privileged', 'provider', 'use_api_socket']
-/** Docker grants these anyway, so `cap_add` may give them back after `cap_drop: [ALL]`. */
+/** Matches the capabilities that Docker grants by default, so `cap_add` may give them back after `cap_drop: [ALL]`. */
 const DEFAULT_CAPABILITY =
   /^(?:CAP_)?(?:AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|NET_RAW|SETFCAP|SETGID|SETPCAP|SETUID|SYS_CHROOT)$/i
 const TMPFS_OPTION = /^(?:r[ow]|(?:no)?exec|nosuid|nodev|(?:size|mode|uid|gid)=\w+)$/
 const CONDITIONS: readonly unknown[] = ['service_completed_successfully', 'service_healthy']
 
 export const isDefaultCapability = (name: unknown): boolean => typeof name === 'string' && DEFAULT_CAPABILITY.test(name)
-/** The other security options remove a restriction, or name a file on this machine. */
+/**
+ * True for a security option that only restricts a container. The others remove a restriction, or name a file on this
+ * machine.
+ */
 export const isRestriction = (option: unknown): boolean =>
   typeof option === 'string' && /^no-new-privileges(?:[:=]true)?$/.test(option)
 export const fieldsOf = (value: unknown): Fields => Object(value) as Fields
@@ -87,11 +93,13 @@ export function isolatedProject(project: string, services: readonly TestService[
 
   const needs = (service: TestService) =>
     services.filter(({name}) => Object.hasOwn(dependenciesOf(service, services), name))
-  // The network ends with its owner, so a job cannot own it. Jobs that run before the owner get no network.
+  // The shared network disappears when its owner exits, so a one-off job cannot own it. Jobs that run before the owner
+  // get no network.
   const candidates = services.filter(
     (service) => !service.isJob && needs(service).every((other) => other.isJob && needs(other).length === 0),
   )
-  // A service that others need, such as a database, is the least likely to restart.
+  // Prefer a service that others depend on, such as a database, as the network's owner. It is the least likely to
+  // restart.
   const needed = candidates.find((candidate) => services.some((other) => needs(other).includes(candidate)))
   const owner = needed ?? candidates.find(({config}) => hasRestartPolicy(config)) ?? candidates[0]
   if (owner === undefined) return 'no container can start first and keep running'
@@ -125,7 +133,7 @@ export function hasRestartPolicy({restart}: Fields): boolean {
 function restricted({config, image, mounts, tmpfs}: TestService): Fields {
   const limits = fieldsOf(fieldsOf(fieldsOf(config['deploy'])['resources'])['limits'])
   const cpus = Number(config['cpus'] ?? limits['cpus'])
-  // Compose would take a variable without a value from this machine.
+  // Drop variables without a value, because Compose would fill them in from this machine's environment.
   const variables = Object.entries(fieldsOf(config['environment'])).filter(([, value]) => value !== null)
   return defined({
     ...Object.fromEntries(KEPT.map((key) => [key, config[key] ?? undefined])),
@@ -136,9 +144,9 @@ function restricted({config, image, mounts, tmpfs}: TestService): Fields {
     cpus: cpus > 0 ? Math.min(cpus, os.availableParallelism()) : undefined,
     mem_limit: config['mem_limit'] ?? limits['memory'],
     pids_limit: config['pids_limit'] ?? limits['pids'],
-    // Many containers exit until their database answers.
+    // Restart on failure, because many containers exit until their database answers.
     restart: hasRestartPolicy(config) ? 'on-failure' : 'no',
-    // The default driver of this machine may send the output elsewhere.
+    // Log to a file, because this machine's default logging driver may send the output elsewhere.
     logging: {driver: 'json-file', options: {'max-size': '10m'}},
     tmpfs: [...tmpfs, config['tmpfs'] ?? []].flat().map((entry) => plainTmpfs(String(entry))),
     volumes: mounts.map(({destination, isReadOnly, source}) => ({
@@ -171,7 +179,7 @@ function portConflict(services: readonly TestService[]): string | undefined {
   const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
   const users = new Map<number, string>()
   for (const service of services.filter(({isJob}) => !isJob)) {
-    // A worker or cron container shares the image of the server, but does not listen.
+    // A worker or cron container uses the server's image, but does not listen on its ports.
     const isWorker =
       hasOwnCommand(service) && services.some((other) => other.image === service.image && !hasOwnCommand(other))
     const published = portsOf(service.config).map(([, inside]) => inside)

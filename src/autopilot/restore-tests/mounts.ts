@@ -10,15 +10,15 @@ import type {RecordedService} from './recorded-services.js'
 
 /** The folders of a test. Their paths contain no symbolic links. */
 export interface TestFolders {
-  /** The restored files. */
+  /** The folder with the restored files. */
   readonly root: string
-  /** For everything that the test adds. It is on the filesystem of `root`. */
+  /** The folder for the files that the test adds. It is on the same filesystem as `root`. */
   readonly scratch: string
   /** For each data directory of the original: the directory that was created from its dump. */
   readonly databases: ReadonlyMap<string, string>
 }
 
-/** Mounts that containers work without. */
+/** Time zone files, which containers often mount but work without. */
 export const TIME_ZONE_FILES = ['/etc/localtime', '/etc/timezone']
 
 /**
@@ -37,8 +37,9 @@ export function prepareMounts(
       services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
     )
 
-    // Docker resolves a source at every start. A container that can write to its parent could replace it with a link to the host
-    // by then, so such a source is mounted from a tree of hard links that no container can reach from above.
+    // Docker resolves a mount source at every start. A container that can write to the source's parent could replace it
+    // with a link to the host. So such a source is mounted from a tree of hard links whose parent no container can
+    // write to.
     const writable = mounts.flat().filter(({isReadOnly}) => !isReadOnly)
     const copies = new Map<string, string>()
     for (const source of new Set(mounts.flat().map((mount) => mount.source))) {
@@ -65,7 +66,7 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
         destination: path.join(destination, path.relative(source, directory)),
         isReadOnly,
       }))
-      // Another mount of the container hides that part of this one.
+      // Skip a mount that another mount of the same container hides.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
     const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
     if (found.length === 0) warn(`${service.name} runs without ${source}, which is not in the backup`)

@@ -35,7 +35,7 @@ import {
 import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
 import type {RecordedService} from './recorded-services.js'
 
-/** Compose waits for dependencies without a limit of its own. */
+/** Time limit for starting the containers, because Compose waits for dependencies indefinitely. */
 const START_MS = 900_000
 const CHECK_MS = 300_000
 const PAUSE_MS = 2000
@@ -57,7 +57,7 @@ interface Context {
   warn(text: string): void
 }
 
-/** What passed, or why the containers cannot be started on this machine. */
+/** The checks that passed, or the reason why the containers cannot be started on this machine. */
 export type ProjectResult = {readonly passed: readonly string[]} | {readonly notStarted: string}
 
 interface Sandbox extends IsolatedProject {
@@ -104,7 +104,7 @@ export function tryProject(
     const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
     if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
       return result.map((passed) => ({passed}))
-    // The failure may say nothing about the backup.
+    // If the test withheld a capability from a container, its failure may not be the backup's fault.
     const withheld = extraCapabilities(deprived).join(', ')
     return ok({notStarted: `${result.error.message}, and a test does not give ${deprived.name} ${withheld}`})
   })
@@ -142,7 +142,7 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
 
     const started = await up(services, '--detach')
     if (started.isOk()) return ok()
-    // If a container exits at once, Compose reports only those that need it.
+    // If a container exits immediately, Compose's error names only the containers that depend on it.
     const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
     const isExplained = problems.some((text) => !text.endsWith('was not started'))
     return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
@@ -157,7 +157,8 @@ async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promis
     binds: [],
     volumes: [],
   }))
-  // The test containers publish no ports and have other restart policies, so only the record tells servers from jobs.
+  // Use the record to tell servers from one-off jobs, because the test containers publish no ports and have other
+  // restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
   return (await containersOf({name}, programs)).map((containers) =>
     containerProblems(

@@ -11,7 +11,7 @@ import {fieldsOf, listOf} from './isolated-project.js'
 
 /** A container to test, in the terms of Compose. The sources of its mounts are paths in the backup. */
 export interface RecordedService extends RenderedService {
-  /** Absent if the service had no container when it was backed up. */
+  /** The recorded container. Absent if the service had none when it was backed up. */
   readonly container?: RecordedContainer | undefined
 }
 
@@ -35,7 +35,8 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
       container,
     }))
   return [...described, ...others].map((service: RecordedService) => {
-    // Only the container knows its anonymous volumes, and where Portainer has put relative paths.
+    // Prefer the container's mounts: only they include anonymous volumes, and show how Portainer resolved relative
+    // paths.
     const mounts = new Map((service.container?.mounts ?? []).map((mount) => [mount.destination, mount]))
     for (const mount of service.mounts) {
       const destination = posix.resolve('/', mount.destination)

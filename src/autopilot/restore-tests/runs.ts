@@ -68,7 +68,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     const {drivers, state} = this.autopilot
     const sandboxes = services.flatMap((service) => drivers.source(service).sandbox ?? [])
     const byScope = new Map(sandboxes.map((sandbox) => [sandbox.scope, sandbox]))
-    // The test guests of other machines stay, because their runs are not in this state database.
+    // Delete only the test guests of finished runs in this state database. The others belong to other machines.
     const isOver = (run: string): boolean => {
       const kind = state.runs(1, run)[0]?.kind
       return (kind === 'drill' || kind === 'restore-test') && !state.activeRuns().has(run)
@@ -89,7 +89,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
   preview(service: ServiceSettings): Async<TestPreview> {
-    // A test is recorded before it chooses its backup, so it counts itself.
+    // Count the upcoming test too, because a real test is recorded before it chooses its backup.
     const backup = backupToTest(this.autopilot, service, this.recordedTests(service) + 1)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
@@ -106,7 +106,8 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
     const number = this.recordedTests(service)
     return safeTry(async function* () {
       const backup = yield* backupToTest(autopilot, service, number).mapErr((failed) => inPhase('choose', failed))
-      // Anyone may have written an unsigned backup, so a passed test would say nothing about this service.
+      // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
+      // service.
       if (backup.state === 'unknown')
         return fail('check-failed', `choose: ${backup.id} ${UNSIGNED}`, {details: {phase: 'choose'}})
 

@@ -20,7 +20,7 @@ export interface Trial extends BackupData {
   warn(text: string): void
 }
 
-/** What a test has proven. */
+/** The result of a passed restore test. */
 export interface Tested {
   /** The names of the checks that passed. */
   readonly checks: readonly string[]

@@ -11,7 +11,10 @@ import {doesAnswer} from '../state/backup-folder.js'
 const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
 const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
 
-/** Returns the destination folders on this machine, except for those on a dead server, where every access would hang. */
+/**
+ * Returns the destination folders on this machine, except for mounts of an unreachable server, where every access would
+ * hang.
+ */
 export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
   const addresses = [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => addressOf(settings) ?? [])
   const folders = addresses.filter((address) => path.isAbsolute(address))
@@ -24,8 +27,9 @@ function addressOf(backup: BackupSettings): string | undefined {
 }
 
 /**
- * Returns the backup folders by all their names, to exclude them. If a folder contains files of the service, only its subfolder
- * for that service is excluded. Fails with `config-invalid` if the backups would be stored among those files.
+ * Returns every path that leads to a backup folder, so that backups can exclude them. If such a folder also contains
+ * files of the service, only its subfolder for that service is excluded. Fails with `config-invalid` if the backups
+ * would be stored among those files.
  */
 export function excludedFolders(
   {name}: Pick<ServiceSettings, 'name'>,
@@ -41,7 +45,7 @@ export function excludedFolders(
   })
 }
 
-/** Returns the path of a local file, and its other names below `paths`, which may lead through symbolic links. */
+/** Returns the path of a local file, and every other path below `paths` that reaches it through symbolic links. */
 export function namesOf(file: string, paths: readonly string[]): string[] {
   const real = realPath(file)
   const aliases = paths
@@ -50,7 +54,7 @@ export function namesOf(file: string, paths: readonly string[]): string[] {
   return [...new Set([file, ...aliases])]
 }
 
-/** Resolves the symbolic links in a path whose end may not exist yet. */
+/** Resolves the symbolic links in a path whose last segments may not exist yet. */
 function realPath(file: string): string {
   try {
     return fs.realpathSync(file)

@@ -76,7 +76,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const hasHook = startedAt !== undefined
       const dumps = hasHook ? yield* dumpComponents(service, selection, {earlier, hookFolder, startedAt}, programs) : []
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
-      // If a name occurs twice, the later entry says more: a backed-up path may be the signing key, for example.
+      // If two components have the same name, keep the later, more specific one. For example, a backed-up path may also
+      // be the signing key.
       return ok([...new Map([...roots, ...dumps, ...leftOut].map((entry) => [entry.name, entry])).values()])
     })
   }
@@ -87,7 +88,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
     return safeTry(async function* () {
       const used = await use(payload)
-      // A path that disappears while single files are read causes only a warning, or with restic 0.14 nothing at all.
+      // Check the paths again afterwards. A path that disappears during a file-by-file backup causes only a warning,
+      // and none with restic 0.14.
       const checked = await checkPaths(service, selection.paths, programs)
       if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
       return used
@@ -113,7 +115,10 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   }
 }
 
-/** A path that holds only a dumped database is empty in the backup. If its disk is gone, the database is reported as missing. */
+/**
+ * Merges the components of a capture. A path that holds only a dumped database may be empty in the backup; if its disk
+ * is gone, the database is reported as missing.
+ */
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)
   const paths = components.map((component): Component => {

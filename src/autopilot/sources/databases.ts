@@ -24,7 +24,10 @@ import type {Overlay} from './packing.js'
 import type {Selection} from './selection.js'
 import {temporaryFolder} from './temporary.js'
 
-/** Creates the private folder `$1`. Those that killed backups of the service have left are deleted after a day. */
+/**
+ * Shell script that creates the private staging folder `$1`, and deletes the folders that killed backups of the service
+ * left more than a day ago.
+ */
 const NEW_STAGE = `find "\${1%/*}" -maxdepth 1 -user "$(id -u)" -name "homelab-*-\${1#*homelab-*-*-*-}" -mmin +1440 -exec rm -rf {} +
 rm -rf "$1" && mkdir -m 700 "$1"`
 const WRITE = 'umask 077 && mkdir -p -- "${1%/*}" && cat >"$1"'
@@ -43,7 +46,10 @@ export interface WithDatabases<T> {
   readonly cleanupFailure?: Failure
 }
 
-/** Returns how the databases of a service would be captured now. */
+/**
+ * Returns how the databases of a service would be captured now. Fails with `config-invalid` or `not-found` if a
+ * configured database is not among its files, and like `findDatabases`.
+ */
 export function databasePlans(sources: Sources): Async<DatabasePlan[]> {
   const {programs, service} = sources
   const host = new Shell(programs, service.host, undefined)
@@ -51,8 +57,8 @@ export function databasePlans(sources: Sources): Async<DatabasePlan[]> {
 }
 
 /**
- * Captures the databases of a service and its description into a temporary folder on its host, and passes that to `use` as an
- * overlay. Fails with `not-found` if the database that the service names is missing.
+ * Captures the databases and the metadata of a service into a temporary folder on its host, and passes that folder to
+ * `use` as an overlay. Fails with `not-found` if a configured database is missing.
  * @param previous the components of the previous backup; absent before the first one
  */
 export function withDatabases<T>(
@@ -80,7 +86,10 @@ export function withDatabases<T>(
     })
   }
 
-  /** With `consistency` and no known database, any file may belong to one. */
+  /**
+   * Passes the files to `use`. If `consistency` is set and no database is known, every file is treated as a possible
+   * database file.
+   */
   function read(overlay: Overlay): Async<T> {
     return safeTry(async function* () {
       const writers: Writer[] = []
@@ -95,7 +104,7 @@ export function withDatabases<T>(
 
   return safeTry(async function* () {
     const found = await databasesOf(sources, previous ?? [])
-    // The files are worth backing up even if the host cannot search them.
+    // Back up the files even if the host cannot be searched for databases.
     const isUnsearchable = found.isErr() && found.error.kind === 'task-failed'
     const unsearched = found.isErr() && isUnsearchable ? [missingSearch(found.error)] : []
     const databases = isUnsearchable ? [] : yield* found
@@ -105,7 +114,7 @@ export function withDatabases<T>(
     const used = yield* databases.length + description.size === 0
       ? read({folder: stage.folder, paths: [], omitted: []}).map((value) => ({value, components: []}))
       : withCleanup(captureAndUse(databases, description), removeStage)
-    // The data is worth backing up even without its description.
+    // Back up the data even if the service's metadata could not be read.
     const undescribed = described?.isErr() === true ? [missingDescription(described.error)] : []
     return ok({...used, components: [...used.components, ...unsearched, ...undescribed], ...defined({cleanupFailure})})
   })
@@ -135,7 +144,7 @@ function databasesOf(sources: Sources, previous: readonly Component[]): Async<Da
     )
     if (outside !== undefined) {
       return fail('config-invalid', `cannot back up ${name}: the database ${outside.path} is not among its files`, {
-        hint: `Correct its path under databases. The backup contains: ${selection.paths.join(', ')}`,
+        hint: `Correct the path of the database in the databases setting. The backup contains: ${selection.paths.join(', ')}`,
       })
     }
 

@@ -29,19 +29,22 @@ const FIND = `find "$@" ${PRINT}`
  */
 const FIND_MISPLACED = `cd "$0" 2>/dev/null || cd "\${0%/*}"; since=$1; shift
 find "$(pwd -P)" "$HOME" "$@" -maxdepth 1 -newermt "@$since" -size +0 ${PRINT}`
-/** Waits a moment, and prints the inodes that processes have open for writing, then the files in the arguments. */
+/**
+ * Shell script that waits a second, and then prints the inodes that are open for writing and the files in its
+ * arguments.
+ */
 const FIND_AGAIN = String.raw`sleep 1
 find /proc/[0-9]*/fd -maxdepth 1 -type l -perm -200 -exec stat -L --printf '%d:%i\0' {} + 2>/dev/null
 find "$@" -maxdepth 0 ${PRINT}`
 
-/** Linux takes the times of files from a clock that lags by up to this much. */
+/** The most that Linux's clock for file times lags behind the real time. */
 const TICK_SECONDS = 0.01
-/** The clock of a file server may be this far behind. That is tolerated for known dumps. */
+/** How far the clock of a file server may lag behind. This tolerance applies only to known dumps. */
 const CLOCK_TOLERANCE_SECONDS = 60
-/** Limit the work for a hook that exports thousands of files. Each file costs a few processes. */
+/** Limits the files that are examined if a hook exports thousands of them, because each file costs a few processes. */
 const MAX_NAMED_FILES = 500
 const MAX_OTHER_FILES = 100
-/** With more dumps than this in one folder, each is probably a table, and they share a component. */
+/** With more dumps than this in one folder, each is probably a single table, and they form one component. */
 const MAX_DUMPS_PER_FOLDER = 10
 
 interface File extends FoundFile {
@@ -51,7 +54,7 @@ interface File extends FoundFile {
 
 interface Dump extends File, CheckedDump {
   readonly known: KnownDump | undefined
-  /** Absent if the host lacks the program to decompress it. */
+  /** The start of the file's contents. Undefined if the host lacks the program to decompress it. */
   readonly contents: Contents | undefined
 }
 
@@ -59,13 +62,14 @@ export interface DumpContext {
   /** The host's time at the start of `pre`, in seconds since 1970. */
   readonly startedAt: number
   readonly hookFolder: string | undefined
-  /** Newest first. */
+  /** The receipts of earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
 }
 
 /**
- * Returns a component for each dump that `pre` has written, or wrote for earlier backups. Dumps are recognized by their contents
- * and read to their end on the host. A damaged, empty or stale dump has a `problem`. Fails only if the host cannot run a program.
+ * Returns a component for each dump that the `pre` hook has written, now or for earlier backups. Dumps are recognized
+ * by their contents, and read completely on the host. A damaged, empty or stale dump has a `problem`. Fails only if the
+ * host cannot run a program.
  */
 export function dumpComponents(
   {host}: ServiceSettings,
@@ -127,7 +131,10 @@ export function dumpComponents(
     })
   }
 
-  /** Adds the problems of dumps. A file that is still being written belongs to the application, unless `pre` is known to write it. */
+  /**
+   * Checks dumps for damage. A file that is still being written is attributed to the application, unless the `pre` hook
+   * is known to write it.
+   */
   function check(dumps: readonly Dump[]): Async<Dump[]> {
     return safeTry(async function* () {
       const readable = dumps.flatMap(({contents, known: before, path}) =>
@@ -149,7 +156,10 @@ export function dumpComponents(
     })
   }
 
-  /** Returns the dumps outside of the backed-up paths. If the backup has a dump, a new one elsewhere is only an intermediate file. */
+  /**
+   * Returns the dumps that a hook wrote outside the backed-up paths. If the backup has a dump, a new one elsewhere
+   * counts as an intermediate file.
+   */
   function findMisplaced(hasDump: boolean): Async<string[]> {
     return safeTry(async function* () {
       const reported = (earlier[0]?.components ?? []).filter(({leftOut}) => leftOut === MISPLACED).map(({name}) => name)
@@ -207,13 +217,14 @@ function withSharedNames(dumps: readonly Dump[]): Dump[] {
   const sharedName = ({name}: Dump): string => `${posix.dirname(name)}/*${posix.extname(name)}`
   return dumps.map((dump) => {
     const siblings = dumps.filter((other) => sharedName(other) === sharedName(dump))
-    // Without an extension, the shared name would match every file in the folder.
+    // Group dumps only if they have an extension, because the shared name pattern would otherwise match every file in
+    // the folder.
     const isShared = siblings.length > MAX_DUMPS_PER_FOLDER && posix.extname(dump.name) !== ''
     return isShared && dump.known === undefined ? {...dump, name: sharedName(dump)} : dump
   })
 }
 
-/** A dump that is itself a backed-up path must not disappear unnoticed. */
+/** Makes a dump mandatory if it is itself a backed-up path, so that it cannot disappear unnoticed. */
 function asRoot({mayBeEmpty: _mayBeEmpty, paths: _paths, ...component}: Component): Component {
   return component
 }

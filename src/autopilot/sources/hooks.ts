@@ -37,7 +37,7 @@ export function withHooks<T>(
         service.pre === undefined ? '' : yield* await programs.run({command: 'date', args: ['+%s.%N'], host})
       yield* await runHook('pre', programs)
       if (files.freeze !== undefined) yield* await files.freeze(service, programs)
-      // Without GNU date, the clock has whole seconds followed by other text.
+      // Without GNU date, the output is whole seconds followed by other text, which `parseFloat` ignores.
       return read(Number.parseFloat(clock) || undefined)
     })
   }

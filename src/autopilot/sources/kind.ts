@@ -7,14 +7,17 @@ import type {ServiceSettings} from '../settings/settings.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
 
-/** The steps around the files of a restore in place. Each of them can be repeated. */
+/** The steps that run before and after a restore in place writes the files. Each step is safe to repeat. */
 export interface RestoreSteps {
-  /** The paths that the restore replaces: each one as the backup names it, and where it is on the host now. */
+  /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
-  /** Paths of the backup that are skipped on purpose, except for the roots inside them. `start` returns a warning for each. */
+  /**
+   * Paths in the backup that are skipped on purpose, except for any `roots` inside them. `start` returns a warning for
+   * each.
+   */
   readonly kept?: readonly string[]
   readonly imageOf?: ImageOf
-  /** Stops everything that uses the roots. */
+  /** Stops everything that uses the paths to restore. */
   stop(): Async<void>
   /** Starts the service as the backup recorded it, and returns warnings. */
   start(): Async<readonly string[]>
@@ -39,7 +42,7 @@ export interface ServiceFiles {
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Default paths that may be empty or disappear without a finding. */
   readonly optionalPaths?: readonly string[]
-  /** Returns what a backup of `paths` may lack. */
+  /** Returns warnings about data that a backup of `paths` may lack. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /** True if a destination may read the discovered `paths` without tar. That is always allowed for `backup_paths`. */
   readonly allowsDirectRead?: boolean
@@ -73,11 +76,11 @@ export interface ServiceFiles {
   previewRestore?(service: ServiceSettings, storedPaths: readonly string[], programs: Programs): Async<RestorePreview>
   /** Stops a service without `prepareRestore` for a restore in place. Returns the step that starts it again. */
   stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
-  /** What the user should know before confirming a restore in place. */
+  /** A warning to show before the user confirms a restore in place. */
   readonly inPlaceWarning?: string
   /** Fails if an in-place restore is not possible on this host. */
   readonly checkInPlace?: Step
-  /** Run before and after an in-place restore. */
+  /** Steps that run before and after a restore in place. */
   readonly beforeRestore?: Step
   readonly afterRestore?: Step
 }

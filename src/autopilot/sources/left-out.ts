@@ -11,7 +11,7 @@ import type {Selection} from './selection.js'
 
 /** Prints the paths that exist and are not empty. */
 const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
-/** Links to programs and their files are not data of a service. */
+/** System folders with programs. Symbolic links into them do not point to a service's data, and are not reported. */
 const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
 /** If there are more paths than this, their parent folders are reported instead. */
 const MAX_PATHS = 5
@@ -26,7 +26,9 @@ interface Known {
   readonly previous: readonly Component[]
 }
 
-/** Returns the data that belongs to a service but is not in its backup, each with the reason. */
+/**
+ * Returns the data that belongs to a service but is not in its backup, each with the reason. Fails like `Programs.run`.
+ */
 export function leftOutComponents(
   service: ServiceSettings,
   selection: Selection,
@@ -54,7 +56,8 @@ export function leftOutComponents(
       .map(({name}) => name)
       .filter((name) => isOutside(name))
     const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
-    // Links in discovered paths, such as volumes, may be meant to be resolved inside a container.
+    // Follow symbolic links only in configured paths. Links in discovered paths, such as volumes, may be meant to
+    // resolve inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
     const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))

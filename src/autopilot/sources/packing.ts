@@ -12,9 +12,12 @@ import {tarStream} from './tar-stream.js'
 /** Files that were staged on the service's host for this backup. `folder + path` is stored as `path`. */
 export interface Overlay {
   readonly folder: string
-  /** Files or whole directories, none inside another. Each replaces the original at its path. No exclusion applies to them. */
+  /**
+   * The staged files and directories, none inside another. Each replaces the original at its path, and exclusions do
+   * not apply to them.
+   */
   readonly paths: readonly string[]
-  /** Originals that are left out. They may be backed-up paths, or lie below them. */
+  /** Original files and directories to omit from the backup. Each is a backed-up path or lies below one. */
   readonly omitted: readonly string[]
 }
 

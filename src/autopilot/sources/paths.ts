@@ -10,7 +10,10 @@ if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
 elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
 done`
 
-/** Returns the paths that do not exist on a host, and the targets of those that are symbolic links. */
+/**
+ * Returns the paths that do not exist on a host, and the targets of those that are symbolic links. Fails like
+ * `Programs.run`.
+ */
 export function locate(
   paths: readonly string[],
   host: RemoteHost | undefined,

@@ -51,7 +51,7 @@ type Wanted = Pick<RestoreRequest, 'backup' | 'part'>
 /** Restores a service that is backed up as files, from any destination. */
 export function fileRestorer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Restorer {
   const context = {service, files, autopilot}
-  // Plugins and virtual machines take their files back only as a whole.
+  // Plugins and virtual machines can only be restored completely, not file by file.
   const isIndivisible = files.putBack !== undefined || files.afterRestore !== undefined
   return {
     capabilities: {
@@ -71,7 +71,10 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
   }
 }
 
-/** Deletes the contents of a folder. The folder itself stays, because a disk may be mounted there. */
+/**
+ * Deletes the contents of a folder. The folder itself stays, because a disk may be mounted there. Fails like
+ * `tryFiles`.
+ */
 export function clearFolder(folder: string, programs: Programs): Async<void> {
   return tryFiles(`clear ${folder}`, async () => {
     await unlockFiles(folder, programs)
@@ -94,12 +97,12 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
   const preview = resultOf(service, request)
   const id = shortBackupId(backup.id)
   if (target !== undefined) return {preview, text: `would restore ${id} to ${target}`, warnings: []}
-  const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this computer'}`
+  const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this machine'}`
   const isStopped =
     part === undefined && (files.prepareRestore ?? files.stop ?? files.beforeRestore ?? files.putBack) !== undefined
   const warnings = isStopped ? [] : [`the restore does not stop ${service.name}; stop it first if it uses these files`]
   if (undo !== undefined) {
-    const text = `would put back ${originals} from before the restore ${undo}, and move the present ones aside`
+    const text = `would put back ${originals} from before the restore ${undo}, and move the current files aside`
     return {preview, text, warnings, confirmation: {question: `Undo the restore of ${id}?`}}
   }
 
@@ -158,7 +161,7 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
   })
 }
 
-/** Fails with `refused` if a part is not within the folders of the service, and contains none of them. */
+/** Fails with `refused` if the chosen path neither lies within a folder of the service nor contains one. */
 function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
   const hint = 'Restore it to another folder with --to DIR'
   if (isWithin(chosen, METADATA_FOLDER))
@@ -175,7 +178,7 @@ function restore(context: Context, request: RestoreRequest): Async<Restored & Re
   const what = part === undefined ? id : `${part.path} from ${id}`
   const done = `${service.name}: ${undo === undefined ? 'restored' : 'undid the restore of'} ${what}`
   return safeTry(async function* () {
-    // A recorded restore may run long after it was planned.
+    // Check the request again, because a recorded restore may run long after it was planned.
     yield* checkRequest(context, request)
     if (target === undefined) {
       const outcome = yield* restoreInPlace(context, request)
@@ -201,7 +204,8 @@ export function extract(payload: Payload, {backup, part}: Wanted, folder: string
 
     const stream = yield* tarOfPart(payload, backup.id, part)
     const unpacked = await pipeInto(stream, unpackingProgram(folder, undefined), programs)
-    // A snapshot is checked piece by piece. Other streams may only be checked at their end, so their files cannot be trusted.
+    // restic verifies a snapshot piece by piece. Other streams may be verified only at their end, so files extracted
+    // before a failure cannot be trusted.
     const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined
     if (isUntrusted && wasEmpty) await clearFolder(folder, programs)
     return unpacked
@@ -210,7 +214,7 @@ export function extract(payload: Payload, {backup, part}: Wanted, folder: string
 
 function withSalvageHint(failed: Failure, folder: string): Failure {
   if (failed.kind !== 'check-failed' || isEmptyOrNew(folder)) return failed
-  return {...failed, hint: `What could be read is in ${folder}, but some of its files are incomplete`}
+  return {...failed, hint: `The readable data was restored to ${folder}, but some files are incomplete`}
 }
 
 function restoreInPlace(context: Context, request: RestoreRequest): Async<Outcome | undefined> {
@@ -238,7 +242,7 @@ function asPartial(failed: Failure): RestoreFailure {
 
 function interruption({name}: ServiceSettings, {target}: RestoreRequest, {isPartial}: RestoreFailure): RestoreFailure {
   const interrupted = failure('interrupted', `interrupted; ${name} may be only partly restored`, {
-    hint: `To restore all of it, ${target === undefined ? '' : `delete ${target} and `}run the same command again`,
+    hint: `To complete the restore, ${target === undefined ? '' : `delete ${target} and `}run the same command again`,
   })
   return {...interrupted, ...defined({isPartial})}
 }

@@ -12,10 +12,10 @@ import type {AutopilotState} from '../state/state.js'
 import {discardFolder, processFolder, TEMPORARY} from './temporary.js'
 import {tarOf, tryFiles} from './unpack.js'
 
-/** The headers and the padding of a file in a tar archive usually need less. */
+/** An upper estimate for the headers and padding of one file in a tar archive. */
 const OVERHEAD_BYTES = 4096
 
-/** Returns the tar archive of a backup, or of a part of it. Fails with `not-supported` if there is none. */
+/** Returns the tar archive of a backup, or of one file or folder in it. Fails with `not-supported` if there is none. */
 export function tarOfPart(payload: Payload, id: string, part: BackupPart | undefined): Result<Stream, Failure> {
   return tarOf(payload, id).map((stream) => {
     if (part === undefined) return stream
@@ -31,8 +31,9 @@ export function parentsOf(file: string): string[] {
 }
 
 /**
- * Reads the archive of a part into a temporary file, so that `use` can check and extract it without reading the backup twice.
- * A part that would fill the disk is passed on as it is.
+ * Saves the archive of one file or folder to a temporary file, so that `use` can check and extract it without reading
+ * the backup twice. An archive that would fill the disk is streamed instead. Fails like `tryFiles`, or with the failure
+ * of the stream or of `use`.
  */
 export function withLocalCopy<T>(
   stream: Stream,

@@ -9,8 +9,8 @@ import {disksOf} from './mounts.js'
 import type {Selection} from './selection.js'
 
 /**
- * Prints three records for each path: its real path, the inode and birth time if it is a directory, and any file in it if it is a
- * Docker volume. The device number is no part of the identity, because it can change with every boot.
+ * Shell script that prints three records for each path: its real path, the inode and birth time of a directory, and one
+ * file if it is a Docker volume. The device number is left out, because it can change with every boot.
  */
 const DESCRIBE = `for path; do
 printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
@@ -21,7 +21,7 @@ const VOLUME = /\/volumes\/[^/]+\/_data$/
 
 interface Description {
   readonly realPath: string
-  /** Absent for a file. */
+  /** The inode and birth time of a directory. Absent for a file. */
   readonly identity?: string
   readonly isEmptyVolume: boolean
 }
@@ -33,7 +33,8 @@ export interface Roots {
 }
 
 /**
- * Returns a component for each backed-up path, and for each disk below one, which can be missing while the rest is there.
+ * Returns a component for each backed-up path, and for each disk mounted below one, since such a disk can go missing
+ * separately. Fails like `Programs.run`.
  * @param previous the components of the previous backup
  */
 export function rootComponents(
@@ -59,7 +60,8 @@ export function rootComponents(
       const {identity, isEmptyVolume} = described.get(name) ?? {}
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
-      // The component of the link stands for this data, and the link may point elsewhere tomorrow.
+      // The target of a symbolic link is tracked through the link's component, because the link may point elsewhere
+      // later.
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
@@ -86,7 +88,7 @@ export function rootComponents(
   })
 }
 
-/** True if a component has ever had files. It must then not be empty, however many empty backups have followed. */
+/** True if a component has ever had files. It is then reported when empty, even after many empty backups. */
 export function wasUsed(name: string, previous: readonly Component[]): boolean {
   const component = previous.find((candidate) => candidate.name === name && candidate.leftOut === undefined)
   return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)

@@ -18,7 +18,10 @@ const SCAN = `key=$1; shift
 if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
 find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
-/** Keys of other installations. The config folder on another host is unknown, and that host may run this very installation. */
+/**
+ * Path patterns for the signing keys of other installations. The config folder of a remote host is unknown, and that
+ * host may run this very installation.
+ */
 const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
 
@@ -32,7 +35,10 @@ export interface Selection extends FileTree {
   readonly linkTargets: readonly string[]
 }
 
-/** Finds the paths of a service, and the files below them that must never be backed up. */
+/**
+ * Finds the paths of a service, and the files below them that must never be backed up. Fails with `not-found` for a
+ * missing path, with `config-invalid` if the backups would be stored among the files, and like `Programs.run`.
+ */
 export function selectFiles(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Async<Selection> {
   return safeTry(async function* () {
     const {installation, programs, settings} = autopilot
@@ -51,9 +57,11 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
     const keys = tagged(records, 'key')
-    // The first backup of another service may create the key after the scan.
+    // Exclude the signing key even if the scan did not find it, because the first backup of another service may create
+    // it afterwards.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
-    // The placeholders in a mirror look like files full of zeros. Another host may be this machine under another name.
+    // Exclude the restic mirrors, whose placeholders look like files full of zeros. A remote host may be this machine
+    // under another name.
     const mirrors = mirrorFolder(installation.cacheFolder)
     const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
     const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))

@@ -14,10 +14,16 @@ import {wasUsed} from './roots.js'
 import {tarStream} from './tar-stream.js'
 import {discardFolder, emptyFolder} from './temporary.js'
 
-/** With more entries than this, each one is probably an item of the user's data, which may be deleted. */
+/**
+ * If a plugin writes more entries than this, they are probably items of user data, which may be deleted without a
+ * finding.
+ */
 const MAX_FIXED_ENTRIES = 20
 
-/** Captures a service that writes its files into a temporary folder, as plugins do. Each top-level entry is a component. */
+/**
+ * Captures a service that writes its files into a temporary folder, as plugins do. Each top-level entry is a component.
+ * Fails with `task-failed` if the files cannot be read, like `emptyFolder`, or with the failure of `write` or `use`.
+ */
 export function captureStaged<T>(
   service: ServiceSettings,
   write: NonNullable<ServiceFiles['write']>,

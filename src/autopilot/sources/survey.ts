@@ -11,15 +11,18 @@ import {selectFiles} from './selection.js'
 /** Matches a line of `tar --verbose`: `-rw-r--r-- root/root 42 2026-01-31 03:30:00.123456789 ./etc/hosts` */
 const LINE = /^-\S+\s+\S+\s+(\d+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)\d* +(\.\/.+)$/
 const LISTING = ['--verbose', '--verbose', '--full-time', '--utc', '--quoting-style=escape']
-/** A sample consists of this many runs of neighboring files, which are often similar to each other. */
+/** A sample consists of this many groups of adjacent files, because adjacent files are often similar. */
 const SAMPLE_RUNS = 16
 
 interface ListedFile extends SurveyedFile {
-  /** As tar prints and reads it, with escaped special characters. */
+  /** The file name as tar prints and reads it, with special characters escaped. */
   readonly name: string
 }
 
-/** Lists the files that a backup would contain. With /dev/null as its output, tar does not read their contents. */
+/**
+ * Lists the files that a backup would contain. With /dev/null as its output, tar does not read their contents. Fails
+ * like `selectFiles`.
+ */
 export function surveyFiles(service: ServiceSettings, layout: ServiceFiles, autopilot: Autopilot): Async<Survey> {
   const {programs} = autopilot
   const {host} = service

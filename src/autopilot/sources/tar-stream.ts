@@ -8,7 +8,10 @@ import {withoutProcessIds} from '../programs/tar-format.js'
 import {metered} from '../programs/progress.js'
 import {ArchiveEnd, TAR_ACCEPTED} from '../programs/tar.js'
 
-/** GNU tar before 1.28 rejects this option. It then gets the files in the order of their directory, which rarely changes. */
+/**
+ * Makes tar sort the files by name. GNU tar before 1.28 rejects this option, and uses the directory order, which rarely
+ * changes.
+ */
 const SORTED = '--sort=name'
 
 /** Returns the output of a tar program as a stream. Each read starts the program again. Unchanged files give the same bytes. */
@@ -48,16 +51,16 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
     tar.stop()
     tar.process.stdout.destroy()
     await tar.ended
-    // tar was stopped here, so its own failure says nothing.
+    // tar was killed because the sink stopped reading, so ignore tar's own failure.
     return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
   }
 
   const ended = await tar.ended
-  // A sink that has read everything may have failed only because tar did, so tar's failure comes first.
+  // Report tar's failure first. A sink that has read everything may have failed only because tar did.
   const failed = failureOfProgram(program, ended, TAR_ACCEPTED)
   if (failed !== undefined) return err(failed)
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')
-  // Even an empty folder has an entry, so this archive does not describe the source.
+  // Even an empty folder produces an entry, so an archive without entries cannot be a backup of the source.
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')
   if (stored.isErr()) return err(stored.error)
   return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])

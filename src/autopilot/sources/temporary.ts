@@ -17,7 +17,7 @@ export function temporaryFolder(run: string, service: string): string {
   return `${TEMPORARY}/homelab-${run}-${service}`
 }
 
-/** Returns the folder in which destinations keep local stand-ins for the files of services. It is never backed up. */
+/** Returns the folder in which destinations keep local mirrors of the files of services. It is never backed up. */
 export function mirrorFolder(cacheFolder: string | undefined): string | undefined {
   return cacheFolder === undefined ? undefined : path.join(cacheFolder, 'mirrors')
 }
@@ -56,7 +56,7 @@ export async function removeFolder(folder: string, programs: Programs): Promise<
   fs.rmSync(folder, {force: true, recursive: true})
 }
 
-/** Like `removeFolder`, for a temporary folder whose deletion must not decide the result. Never fails. */
+/** Like `removeFolder`, but ignores errors, so that a failed cleanup does not fail the operation. */
 export async function discardFolder(folder: string, programs: Programs): Promise<void> {
   await removeFolder(folder, programs).catch(() => {})
 }
@@ -70,7 +70,7 @@ export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' |
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
     const folder = path.join(TEMPORARY, name)
     const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === os.userInfo().uid
-    // A plugin may have written files as another user. They cannot be deleted, which is no reason to fail.
+    // Ignore errors: a plugin may have written files as another user, which cannot be deleted.
     if (isOurs) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
   }
 }

@@ -15,7 +15,7 @@ export function tarOf({stream}: Payload, id: string): Result<Stream, Failure> {
   return stream?.format === 'tar' ? ok(stream) : err(failure('not-supported', `cannot read the files in ${id}`))
 }
 
-/** Returns the files in the tar archive that `read` passes to its sink. */
+/** Returns the files in the tar archive that `read` passes to its sink. Fails with the failure of `read`. */
 export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQuery): Async<readonly FileEntry[]> {
   const {add, files} = collector(query)
   function onFile(file: FileEntry): void {
@@ -30,16 +30,20 @@ export function filesInTar(read: (sink: Sink) => Async<unknown>, query?: FileQue
 export function foreignFile(
   file: string,
   service: string,
-  hint = 'The backup may have been tampered with, or backup_paths were different then. To inspect it: --to DIR',
+  hint = 'The backup may have been tampered with, or backup_paths has changed since. To inspect the backup, restore it with --to DIR',
 ): Failure {
   const message = `the backup has ${file}, which is outside of the folders of ${service}`
   return failure('refused', message, {hint, details: {reason: 'foreign-file'}})
 }
 
-/** Pipes a stream into a program, and waits until the program has exited. */
+/**
+ * Pipes a stream into a program, and waits until the program has exited. Fails with the failure of the stream, or like
+ * `Programs.run`.
+ */
 export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, programs: Programs): Async<void> {
   const pipe = async (): Promise<Result<void, Failure>> => {
-    // The program starts with the first read, so that a destination that cannot be opened leaves nothing to clean up.
+    // Start the program only when data arrives, so that there is nothing to clean up if the destination cannot be
+    // opened.
     const started: {running?: Running} = {}
     const read = await stream.read(async (bytes) => {
       const running = programs.start(program)

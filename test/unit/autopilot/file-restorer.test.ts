@@ -111,7 +111,7 @@ describe('file restorer', () => {
       return errAsync(DAMAGE)
     }
     const failed = await setUp({...payloadOf(archive), snapshot: {files: {extract}} as never}, {target}).failure()
-    expect(failed.hint).to.contain(`What could be read is in ${target}`)
+    expect(failed.hint).to.contain(`The readable data was restored to ${target}`)
     expect(fs.readdirSync(target)).to.deep.equal(['half.jpg'])
   })
 

@@ -224,7 +224,7 @@ describe('a Proxmox storage', () => {
       {kind: 'damaged', message: 'backup bad failed its verification on the backup server'},
       {kind: 'damaged', message: 'backup short has 9 bytes instead of 10'},
       {kind: 'read', sizeBytes: 10},
-      {kind: 'damaged', message: 'backup gone does not exist any more'},
+      {kind: 'damaged', message: 'backup gone no longer exists'},
     ])
   })
 

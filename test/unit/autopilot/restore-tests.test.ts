@@ -245,7 +245,10 @@ describe('restore tests', () => {
       [{...CAT, sizeBytes: 5}, '/cat.jpg is different'],
     ] as const) {
       fileList = [entry]
-      expect(await test(photos)).to.include({kind: 'check-failed', message: `restore: ${problem} in what was restored`})
+      expect(await test(photos)).to.include({
+        kind: 'check-failed',
+        message: `restore: ${problem} in the restored files`,
+      })
       expect(fs.existsSync(folder)).to.equal(false)
     }
   })

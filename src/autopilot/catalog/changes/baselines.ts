@@ -6,11 +6,14 @@ import type {Selection} from './selection.js'
 import {tallyTrees} from './trees.js'
 import {holdOn} from './wording.js'
 
-/** Each baseline costs a full backup at every destination. */
+/** Limits the baselines per service, because each one keeps a full extra backup at every destination. */
 const MAX_BASELINES = 2
-/** A loss that does not become large within this time is ordinary use. */
+/** A baseline is released after this time: a loss of files that is still small by then counts as normal use. */
 const MAX_AGE_MS = 60 * DAY_MS
-/** The loss has stopped if it does not grow for this long. A weekly cleanup job must fit in. */
+/**
+ * A slow loss counts as stopped if it has not grown for this long. The pause must be longer than a weekly cleanup
+ * cycle.
+ */
 const MAX_PAUSE_MS = 10 * DAY_MS
 const MIN_EDITS = 3
 const MAX_REMEMBERED_EDITS = 100
@@ -20,9 +23,9 @@ export interface BaselineHistory {
   readonly baselines: readonly Hold[]
   /** For each baseline: how many of its files are lost, and when that number last grew. */
   readonly progress?: readonly {readonly run: string; readonly lost: number; readonly grewAt: number}[]
-  /** Hashed paths of recently overwritten files. Overwriting them again loses nothing that was stable. */
+  /** Hashed paths of recently overwritten files. Further edits of these files do not count as data loss. */
   readonly edited?: readonly string[]
-  /** The number of different files that were overwritten in the latest unbroken series of backups. */
+  /** The number of distinct files overwritten during the current streak of backups with edits. */
   readonly editStreak?: number
 }
 
@@ -30,7 +33,10 @@ interface BaselineInput {
   readonly history: BaselineHistory
   readonly now: number
   readonly previous: Hold | undefined
-  /** By run: the comparisons with the baselines and the previous backup, with only the losses that nothing explains. */
+  /**
+   * The comparisons with the baselines and the previous backup, by run ID, without ignored, routine and already
+   * reported losses.
+   */
   readonly unexplained: ReadonlyMap<string, Comparison>
 }
 
@@ -50,11 +56,12 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const editCount = edits?.length ?? 0
   const editStreak = history.editStreak ?? 0
 
-  // An older baseline may expire before a loss that begins now has added up, so it does not count as protection.
+  // Only recent baselines protect against a new slow loss. An older one may expire before that loss is large enough to
+  // report.
   const young = kept.filter(({time}) => now - time < MAX_AGE_MS / 2)
   const covering = young.flatMap(({run}) => unexplained.get(run)?.earlier ?? [])
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
-  // Without its file list, the previous backup is kept so that the comparison can be repeated.
+  // If the file list of the previous backup is unreadable, keep that backup so that the comparison can be retried.
   const isNeeded =
     latest === undefined ||
     uncovered === undefined ||
@@ -90,7 +97,10 @@ export function continuedBaseline(
   return isOver ? undefined : {...holdOn(baseline), lost, grewAt}
 }
 
-/** True if some tree loses files fast enough to reach a large share before the baseline expires: about 1 % per backup. */
+/**
+ * True if a directory is losing about 1% of its files per backup, which would add up to a large loss before a baseline
+ * expires.
+ */
 function maySlowLossBegin(previous: IndexedBackup, losses: Selection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false
   return tallyTrees(previous.files.values(), losses, new Set()).some(({total, lost, gone}) => {

@@ -3,11 +3,13 @@ import type {FileTable} from './file-table.js'
 import {nameOf, withoutSuffix} from './paths.js'
 import type {Selection} from './selection.js'
 
-/** A file that shrinks below this share of its size has lost its contents. Vacuuming a database leaves more. */
+/** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
 const TRUNCATED_SHARE = 0.25
 /** Smaller files, such as lock and state files, count as truncated only if they are empty. */
 const MIN_TRUNCATED_BYTES = 1024
-/** The name of a rotated file, such as `access.log.2.gz`, passes to another file of any size. */
+/**
+ * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their size may change arbitrarily.
+ */
 export const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
 
 export interface IndexedBackup extends Hold {
@@ -30,7 +32,10 @@ export interface Comparison {
   readonly arrivals: Selection<FileEntry>
 }
 
-/** An empty file has nothing to lose, and the contents of a hard link are listed under another name. */
+/**
+ * False for empty files and hard links: an empty file has no data to lose, and a link's data is listed under another
+ * name.
+ */
 export function hasContents(file: FileEntry): boolean {
   return file.type === 'file' && file.sizeBytes !== 0
 }
@@ -85,7 +90,8 @@ function withoutMoved(
 ): Selection<FileEntry> {
   if (departures.length === 0 || arrivals.length === 0) return departures
   const useChecksums = [departures, arrivals].every((files) => files.every((file) => file.sha256 !== undefined))
-  // People keep the file type when they rename a file. Ransomware replaces it with its own.
+  // A rename counts as a move only if the extension stays the same. People keep the extension, whereas ransomware
+  // replaces it.
   const keyOf = (file: FileEntry) =>
     useChecksums ? file.sha256! : `${file.sizeBytes} ${file.modifiedAt} ${typeOf(file.path)}`
   // Ransomware may keep the size and the time when it overwrites x.jpg or replaces it with x.jpg.locked.
@@ -93,7 +99,8 @@ function withoutMoved(
     const original = earlier.files.get(file.path) ?? earlier.files.get(withoutSuffix(file.path))
     return original !== undefined && hasSameMetadata(original, file)
   }
-  // Few arrivals are moved files. The filter keeps most of the others out of the map, which is large if all files have changed.
+  // Few new files are moved files. A Bloom filter keeps most of the rest out of the map, which would be huge if every
+  // file changed.
   const mayHaveDeparted = bloomFilter(departures, keyOf)
   const unclaimed = new Map<string, number>()
   for (const file of arrivals) {
@@ -109,7 +116,7 @@ function withoutMoved(
   })
 }
 
-/** Returns a test that is true for the keys of these files, and for about one in eight other keys. */
+/** Returns a Bloom filter for the keys of these files. About one in eight other keys is a false positive. */
 function bloomFilter(files: Selection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
   function slotOf(key: string): number {
@@ -135,8 +142,8 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
   if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
   if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
-  // Times have whole seconds, so a file that was written during the earlier backup may have been written again unnoticed.
-  // If the clocks disagree, this exception does not apply, which costs one notice at most.
+  // Modification times have one-second resolution, so a file written during the earlier backup can change again without
+  // a new time. If the clocks disagree, this exception is missed, which causes at most one false notice.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
   // The snapshot of a SQLite database includes its write-ahead log, which does not touch the main file.
   return wasInUse || current.files.has(`${before.path}-wal`) ? 'overwritten' : 'corrupted'

@@ -31,7 +31,7 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
   let sizeBytes = 0
   for (const entry of entries) {
     if (entry.type === 'directory' || !isWithinAny(entry.path, paths)) continue
-    // A link to an empty directory is an empty component.
+    // A symlink to an empty directory counts as an empty component.
     if (entry.type === 'symlink' && paths.length > 1 && paths.includes(entry.path)) continue
     files++
     sizeBytes += entry.sizeBytes ?? 0
@@ -39,14 +39,14 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
   return {...component, files, sizeBytes}
 }
 
-/** Returns the name of the component that a finding is about, if it is about one. */
+/** Returns the name of the component that a finding concerns, or undefined for other findings. */
 export function componentOf({kind, subject, holds = []}: FindingDraft): string | undefined {
   if (!kind.startsWith('component-')) return undefined
   const hasRun = kind === 'component-missing' || (kind === 'component-empty' && holds.length > 0)
   return hasRun ? pathOfSubject(subject) : subject
 }
 
-/** Returns the findings about components that apply now. */
+/** Returns the current findings about missing, excluded, empty or faulty components. */
 export function inspectComponents(context: ComponentContext): FindingDraft[] {
   const {components, findings, previous} = context
   const lasting = findings.filter((finding) => isOpen(finding) && stillApplies(finding, context))
@@ -91,7 +91,7 @@ function problemFinding(component: Component, context: ComponentContext): Findin
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, leftOut = '', remedy, isIntended} = component
   const {previous, isGuest} = context
-  // Old receipts of guests have no components if no disk was excluded. Other old receipts without components say nothing.
+  // In old receipts, a missing component list means "no disk excluded" for a guest, and "unknown" for other services.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
   return {
@@ -143,7 +143,7 @@ function missingFinding(before: Component, context: ComponentContext): FindingDr
     subject: subjectSince(name, previous),
     severity: isDeliberate ? 'notice' : 'problem',
     message: `${quoted(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
-    nextStep: `To get it back, run: ${restoreCommand(service, previous, isGuest)}`,
+    nextStep: `To restore the missing data, run: ${restoreCommand(service, previous, isGuest)}`,
     holds: [holdOn(previous)],
   }
 }
@@ -166,7 +166,7 @@ function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
   const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
   if (previous === undefined || inherited.length > 0) return inherited
   const before = earlierComponent(name, context)
-  // Old receipts of guests list only the excluded disks, and those of restic list nothing.
+  // Old receipts of guests list only the excluded disks, and old restic receipts list no components at all.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (isGuest && included.length === 0)
   const hadIt = before === undefined ? isUnknown : before.leftOut === undefined

@@ -8,7 +8,7 @@ import {damagedTrees, tallyTrees} from './trees.js'
 import {vitalLosses} from './vital.js'
 import {holdOn, pathOfSubject, quoted, restoreCommand, subjectSince} from './wording.js'
 
-/** A loss that needs more holds opens another finding, so that somebody hears about it. */
+/** Maximum holds per finding. A loss that needs more opens a new finding, which sends a new alert. */
 const MAX_HOLDS = 4
 
 export interface FileContext {
@@ -16,7 +16,7 @@ export interface FileContext {
   /** The paths of the components that are expected to have files. */
   readonly roots: readonly string[]
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
-  /** True for files that are neither counted nor reported when they are compared with that backup. */
+  /** True if a file should be neither counted nor reported in the comparison with the backup `earlier`. */
   readonly isIgnored: (path: string, earlier: Hold) => boolean
   readonly isRoutine: (loss: Loss) => boolean
 }
@@ -54,7 +54,8 @@ export function withLosses(
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
       const tree = isOneOfMany(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
-      // Other backups may have lost files that this one lacks: older ones if the loss began slowly, newer ones if files arrived.
+      // One held backup may not contain every lost file. Also hold older backups if the loss began slowly, and newer
+      // ones if files were added.
       for (const other of comparisons) {
         const {losses} = unexplainedLosses(other, findings, context)
         const isNeeded = losses.some(
@@ -83,7 +84,7 @@ export function withCorruption(
     })
   const [example] = paths
   if (example === undefined || paths.every((path) => isHeld(path))) return [...open]
-  // Damage that spreads is reported for all of its files together, so that it does not alert every night.
+  // Merge spreading corruption into one finding, so that it does not send a new alert every night.
   const earlierTrees = open.filter(({kind}) => kind === 'files-corrupted').map(({subject}) => pathOfSubject(subject))
   const tree = commonTree([...paths, ...earlierTrees])
   const files = paths.length === 1 ? quoted(example) : `${counted(paths.length, 'file')}, such as ${quoted(example)},`
@@ -92,7 +93,7 @@ export function withCorruption(
     subject: subjectSince(tree, previous),
     severity: 'notice',
     message: `${files} changed without a new size or modification time. The disk may be failing`,
-    nextStep: `Check the disk. To get the earlier contents, run: ${restoreCommand(service, previous)}`,
+    nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(service, previous)}`,
     holds: [holdOn(previous)],
   })
 }
@@ -103,13 +104,16 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
   const {earlier} = comparison
   const isJudged = (file: FileEntry) => hasContents(file) && !context.isIgnored(file.path, earlier)
   const all = earlier.files.filter(isJudged)
-  // Files whose loss is explained must not dilute the loss of the others.
+  // Leave files with an explained loss out of the total. They would make the share of unexplained losses look smaller.
   const explained = comparison.losses.without(unexplained.losses)
   const files = earlier.files.values().without(explained).filter(isJudged)
   return damagedTrees(tallyTrees(files, unexplained.losses, vitalLosses(unexplained, all, context.roots)))
 }
 
-/** True if the siblings of a directory are going one after the other, as daily folders do. Their parent is then reported once. */
+/**
+ * True if sibling directories, such as daily folders, are disappearing one by one. Their parent is then reported once
+ * instead.
+ */
 function isOneOfMany(tree: string, {earlier, arrivals}: Comparison, findings: readonly FindingDraft[]): boolean {
   if (earlier.files.has(tree)) return false
   const parent = parentOf(tree)
@@ -125,7 +129,7 @@ function isOneOfMany(tree: string, {earlier, arrivals}: Comparison, findings: re
   return [...newDirectories].some((path) => parentOf(path) === parent && withoutNumbers(path) === series)
 }
 
-/** Another version of a file that keeps changing is not worth a hold of its own. */
+/** True if a loss is just another version of a frequently edited file, which does not justify an extra hold. */
 function isRepeatedEdit(loss: Loss, other: Comparison, held: Comparison): boolean {
   return !isGone(loss) && other.earlier.time > held.earlier.time && held.earlier.files.has(loss.file.path)
 }
@@ -145,7 +149,9 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
   )
 }
 
-/** Describes the loss against the held backup that has most of the lost files, and puts that hold first. */
+/**
+ * Recounts the loss of a finding against the held backup that has most of the lost files, and lists that hold first.
+ */
 function recounted(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding
   const tree = pathOfSubject(finding.subject)

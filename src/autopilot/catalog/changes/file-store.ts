@@ -13,7 +13,7 @@ const ROW_BYTES = 40
 const CHECKSUM_BYTES = 16
 const PAGE_ROWS = 1024
 
-/** Comparisons tell only these types apart. */
+/** The only file types that a comparison distinguishes. */
 const TYPES = ['other', 'file', 'link', 'directory', 'symlink']
 
 interface Page {
@@ -22,13 +22,13 @@ interface Page {
 }
 
 /**
- * The entries of the file lists that are compared with each other. Lists share their paths and unchanged entries, and any other
- * entry takes 40 bytes. As objects, each list of 400,000 files would take 100 MB.
+ * Compact storage for the entries of file lists that are being compared. Lists share their paths and unchanged entries,
+ * and every other entry takes 40 bytes. As objects, each list of 400,000 files would take 100 MB.
  */
 export class FileStore {
   readonly #paths: string[] = []
   readonly #ids = new Map<string, number>()
-  /** By path ID: the row that was added last. */
+  /** The most recently added row for each path ID. */
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
@@ -38,7 +38,7 @@ export class FileStore {
     return this.#paths.length
   }
 
-  /** Returns the row of an entry. Its checksum is shortened, and its link target is dropped. */
+  /** Stores a file entry and returns its row number. The checksum is shortened, and the link target is dropped. */
   add({modifiedAt, path, sha256, sizeBytes, type}: FileEntry): number {
     const id = this.#addPath(path)
     const row = this.rowCount
@@ -52,7 +52,8 @@ export class FileStore {
     if (sha256 === undefined) for (let index = 0; index < CHECKSUM_BYTES; index++) bytes[start + CHECKSUM + index] = 0
     else writeChecksum(bytes, start + CHECKSUM, sha256)
 
-    // The next entry overwrites a row that is not needed.
+    // If this entry equals the latest one for its path, reuse that row. The next entry then overwrites the row just
+    // written.
     const latest = this.#latestRows[id]
     if (latest !== undefined && this.#areEqual(latest, row)) return latest
     this.#latestRows[id] = row
@@ -73,7 +74,7 @@ export class FileStore {
   }
 
   #addPath(path: string): number {
-    // Lists mostly have the same order, and checking the next path is quicker than a lookup.
+    // File lists are mostly in the same order, so try the next path ID before the slower map lookup.
     let id = this.#paths[this.#lastId + 1] === path ? this.#lastId + 1 : this.#ids.get(path)
     if (id === undefined) {
       id = this.#paths.push(path) - 1
@@ -145,6 +146,6 @@ function numberAt({view}: Page, offset: number): number | undefined {
 
 function writeChecksum(bytes: Buffer, offset: number, checksum: string): void {
   if (bytes.write(checksum, offset, CHECKSUM_BYTES, 'hex') === CHECKSUM_BYTES) return
-  // Malformed checksums must not all look alike.
+  // Hash a malformed checksum, so that two different malformed values do not compare as equal.
   createHash('sha256').update(checksum).digest().copy(bytes, offset, 0, CHECKSUM_BYTES)
 }

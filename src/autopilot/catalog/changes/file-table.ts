@@ -12,7 +12,7 @@ export class FileTable implements Iterable<FileEntry> {
   /** The rows of the files, in the order of the list. */
   #fileRows: Int32Array
   #fileCount = 0
-  /** By path ID: the position in `#fileRows` plus one, or zero. */
+  /** For each path ID, the index in `#fileRows` plus one. Zero means that the table has no such file. */
   #positions: Int32Array
 
   constructor(readonly store = new FileStore()) {
@@ -21,7 +21,7 @@ export class FileTable implements Iterable<FileEntry> {
     this.#positions = new Int32Array(store.pathCount)
   }
 
-  /** Converts a list, unless it is a table in that store already. */
+  /** Converts a file list to a table in the given store. A table that already uses that store is returned as it is. */
   static from(entries: Iterable<FileEntry>, store?: FileStore): FileTable {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
     const table = new FileTable(store)
@@ -61,7 +61,8 @@ export class FileTable implements Iterable<FileEntry> {
   }
 
   /**
-   * Returns the files that `isChanged` confirms. It is not asked about files whose row both tables share.
+   * Returns the files for which `isChanged` is true. Files whose row is shared by both tables are skipped without
+   * calling it.
    * @param other a table in the same store
    * @param suspects paths that may have changed although they are listed identically
    */
@@ -87,7 +88,7 @@ export class FileTable implements Iterable<FileEntry> {
   }
 }
 
-/** Sets a value. Returns a larger copy of the array if the index is beyond its end. */
+/** Sets an array element and returns the array, or a larger copy of it if the index is out of range. */
 function withValue(numbers: Int32Array, index: number, value: number): Int32Array {
   const target = index < numbers.length ? numbers : new Int32Array(Math.ceil(index * 1.5) + 16)
   if (target !== numbers) target.set(numbers)

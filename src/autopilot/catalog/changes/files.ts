@@ -15,14 +15,22 @@ const MAX_REWRITTEN_FILES = 200
 
 export interface FileHistory extends BaselineHistory {
   readonly turnovers?: readonly Turnover[]
-  /** The run whose losses `turnovers` counted last. If it stands in for a damaged backup, they must not count twice. */
+  /**
+   * The last run whose losses were added to `turnovers`. Prevents counting them twice when a comparison is repeated
+   * after a damaged backup.
+   */
   readonly learnedFrom?: string
   readonly reportedTrees?: readonly ReportedTree[]
-  /** Trees whose loss the user has acknowledged. Backups from before `time` no longer count for them. */
+  /** Directories whose loss the user has acknowledged. They are no longer compared with backups from before `time`. */
   readonly accepted?: readonly {readonly path: string; readonly time: number}[]
-  /** Hashed paths of files that changed without a new modification time. If that happens again, a program writes them that way. */
+  /**
+   * Hashed paths of files that changed without a new modification time. A second such change is blamed on a program,
+   * not on corruption.
+   */
   readonly rewritten?: readonly string[]
-  /** Components that have been empty, such as an inbox. It is normal for them to lose their only few files. */
+  /**
+   * Components that have been empty before, such as an inbox. They may lose all of their few files without a finding.
+   */
   readonly onceEmpty?: readonly string[]
 }
 
@@ -33,11 +41,11 @@ interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | '
   readonly components: readonly Component[]
   readonly history: FileHistory
   readonly findings: readonly Finding[]
-  /** The findings about components that apply now. Their files are not reported a second time. */
+  /** The current findings about components. Files in those components are not reported again as lost. */
   readonly componentFindings: readonly FindingDraft[]
 }
 
-/** Returns the findings about lost and corrupted files that apply now. */
+/** Returns the current findings about lost and corrupted files. */
 export function inspectFiles(input: FileInput): {findings: FindingDraft[]; history: FileHistory} {
   const {now, previous, history, comparisonWith} = input
   const accepted = acceptedTrees(input)
@@ -50,7 +58,7 @@ export function inspectFiles(input: FileInput): {findings: FindingDraft[]; histo
   const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
   const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchanged(finding))
 
-  // Restoring files overwrites their damaged versions, which is not another loss.
+  // A restore overwrites the damaged versions of files. Do not report that as a new loss.
   const restored = resolved.flatMap((finding) => heldFiles(finding, input))
   const restoredPaths = new Set<string>()
   for (const files of restored) for (const {path} of files) restoredPaths.add(path)
@@ -124,7 +132,7 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
     .flatMap((draft) => pathsOfFinding(draft, input))
   const roots = (previous?.components ?? input.components)
     .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
-    // An SQLite database that was only detected is an ordinary file of its folder.
+    // An auto-detected SQLite database counts as an ordinary file in its folder, not as a separate component.
     .filter(({database, mayBeEmpty}) => database === undefined || mayBeEmpty === undefined)
     .flatMap((component) => pathsOf(component))
   return {
@@ -141,7 +149,8 @@ function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accept
 
 /** Returns the backups that losses are measured against, newest first. */
 function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
-  // A disk may come back with only some of its files, so the hold of its finding is compared once more before it ends.
+  // A remounted disk may have only some of its files. So compare with the held backup once more before its finding is
+  // resolved.
   const ending = findings
     .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
     .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
@@ -150,10 +159,14 @@ function referenceBackups({previous, history, findings, componentFindings}: File
   return [...new Map(holds.map((hold) => [hold.run, hold])).values()].sort((a, b) => b.time - a.time)
 }
 
-/** An acknowledgement accepts the state of the previous backup, which is the one that the user was told about. */
+/**
+ * Returns the directories whose loss was acknowledged. Acknowledging accepts only the state of the previous backup,
+ * which the user was alerted about.
+ */
 function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
   const {previous, history, findings} = input
-  // An acknowledged `component-problem` stays recorded while it lasts, and must not hide slow losses for all that time.
+  // Skip acknowledged `component-problem` findings. They stay recorded as long as the problem lasts, and would hide
+  // slow losses all that time.
   const paths = findings
     .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
     .flatMap((finding) => pathsOfFinding(finding, input))
@@ -177,7 +190,8 @@ function areFilesBack(finding: Finding, latest: Comparison | undefined, input: F
   const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
   if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, an overwritten file with its old size and time looks intact. Only a visible return counts.
+  // Without checksums, an overwritten file that kept its size and time looks intact. So resolve the finding only if the
+  // files visibly changed back.
   if (latest === undefined || finding.kind === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
 }

@@ -15,7 +15,10 @@ interface GuestInput extends ComponentContext {
   readonly earlier: readonly Receipt[]
 }
 
-/** A guest that was created again under the same name or VMID must not push out the backups of the old one. */
+/**
+ * Detects a guest that was recreated under the same name or VMID, so that its backups do not displace those of the old
+ * guest.
+ */
 export function inspectIdentity({components, findings, previous, service}: ComponentContext): FindingDraft[] {
   const open = findings
     .filter((finding) => finding.kind === 'guest-replaced' && isOpen(finding))
@@ -39,10 +42,13 @@ function identifiersOf(components: readonly Component[]): string[] {
   return components.flatMap(({identity}) => identity?.split(' ') ?? [])
 }
 
-/** Guests have no file lists, so their size is the only sign of a loss. A baseline makes a slow loss add up. */
+/**
+ * Detects data loss in a guest by its backup size, because guests have no file lists. Comparing with a baseline reveals
+ * slow losses too.
+ */
 export function inspectSize(input: GuestInput): {findings: FindingDraft[]; history: BaselineHistory} {
   const {earlier, findings, history, now, previous, service, sizeBytes} = input
-  // A size that grows again does not prove that the data is back.
+  // Keep size findings open even if the backup grows again, because growth does not prove that the lost data is back.
   const open = findings
     .filter((finding) => finding.kind === 'size-dropped' && isOpen(finding))
     .map((finding) => unchanged(finding))
@@ -69,7 +75,7 @@ export function inspectSize(input: GuestInput): {findings: FindingDraft[]; histo
   // A slow loss that continues after it was reported needs no further hold.
   const candidates = open.length > 0 ? [] : shrunk
   const [kept] = candidates.flatMap((receipt) => {
-    // The largest loss so far counts, so that a size that goes up and down does not look like a growing loss.
+    // Track the largest loss so far, so that a fluctuating backup size is not mistaken for a growing loss.
     const recorded = history.progress?.find(({run}) => run === receipt.run)?.lost ?? 0
     return continuedBaseline(history, receipt, Math.max(recorded, receipt.sizeBytes - sizeBytes), now) ?? []
   })

@@ -42,7 +42,7 @@ export function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
-/** SQLite's journals are gone whenever their database is closed. */
+/** Matches SQLite's journal files, which disappear whenever the database is closed. */
 const JOURNAL = /-(?:journal|shm|wal)$/
 
 /**

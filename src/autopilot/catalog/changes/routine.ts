@@ -6,27 +6,30 @@ import {type Comparison, hasContents, isGone, isSame, type Loss, ROTATED} from '
 import {nameOf, parentOf, shortHash, withoutNumbers} from './paths.js'
 
 /**
- * Losses are routine once a group has lost this many times the files it ever had at once. Losing files only once, however
- * slowly, cannot reach that: files must arrive and go again.
+ * A group's losses are routine once it has lost this multiple of its peak file count. A one-time loss, however slow,
+ * cannot reach that: files must be added and deleted repeatedly.
  */
 const ROUTINE_TURNOVER = 1.5
-/** A single night is not routine if it loses this many times more files than any night before. */
+/** The losses of one night are not routine if they exceed the largest earlier nightly loss by this factor. */
 const MAX_BURST_FACTOR = 3
 const LOSS_HALF_LIFE_MS = 90 * DAY_MS
 const PEAK_HALF_LIFE_MS = 365 * DAY_MS
 const MAX_GROUPS = 1000
 
-/** How many files of a group have been lost. All numbers fade with time. */
+/** Statistics on the files lost from a group. All numbers decay over time. */
 export interface Turnover {
   readonly group: string
   readonly lost: number
   /** The most files that were lost between two backups. */
   readonly burst: number
-  /** The most files that the group had at once. */
+  /** The peak number of files in the group. */
   readonly peak: number
 }
 
-/** A tree in which a loss was reported. Its newer files form one group, because names may never repeat, as in a download folder. */
+/**
+ * A directory in which a loss was reported. All of its newer files form one group, because names may never repeat, as
+ * in a download folder.
+ */
 export interface ReportedTree {
   readonly path: string
   /** The newest modification time among the files that survived the loss, in seconds. Files up to that time are not in the group. */
@@ -43,7 +46,7 @@ export function grouping(reported: readonly ReportedTree[]): Grouping {
     gone: shortHash(`gone ${series}`),
     overwritten: shortHash(`overwritten ${series}`),
   }))
-  // Lists are ordered by directory, so most files have the same groups as the one before.
+  // File lists are ordered by directory, so cache the groups of the previous file: most files have the same ones.
   let last: {directory: string; extension: string; groups: ReturnType<typeof groupsOfSeries>} | undefined
   return ({path, modifiedAt = 0}, gone) => {
     const directory = parentOf(path)
@@ -67,7 +70,7 @@ export function routineTest(
   latest: Comparison | undefined,
 ): (loss: Loss) => boolean {
   const routine = new Set<string>()
-  // Counting takes a pass over all files, which is wasted on groups that cannot be routine.
+  // Counting needs a pass over all files, so skip the groups that cannot be routine.
   const candidates = turnovers.filter(({lost, peak}) => lost >= peak * ROUTINE_TURNOVER)
   const counts = countLosses(candidates.length === 0 ? [] : (latest?.losses ?? []), groupsOf)
   const sizes = countFiles(latest, groupsOf, new Set(candidates.map(({group}) => group)))
@@ -81,7 +84,10 @@ export function routineTest(
     (routine.size > 0 && groupsOf(loss.file, isGone(loss)).some((group) => routine.has(group)))
 }
 
-/** Returns the paths, such as `/var/log/syslog`, of which a numbered file has passed its contents on to the next number. */
+/**
+ * Returns the base paths, such as `/var/log/syslog`, of the logs that were rotated: the contents of one numbered file
+ * moved to the next number.
+ */
 function rotatedSeries(latest: Comparison | undefined): Set<string> {
   const rotated = new Set<string>()
   for (const file of latest?.arrivals ?? []) {
@@ -96,7 +102,7 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
   return rotated
 }
 
-/** Adds the losses since the previous backup, which was made `elapsedMs` ago. */
+/** Updates the turnover statistics with the losses since the previous backup, which was made `elapsedMs` ago. */
 export function learn(
   turnovers: readonly Turnover[],
   groupsOf: Grouping,

@@ -5,16 +5,21 @@ import type {Finding, FindingDraft, Receipt} from '../records.js'
 import type {ComponentContext} from './components.js'
 import {holdOn, isOpen, pathOfSubject, quoted, restoreCommand, subjectSince, unchanged} from './wording.js'
 
-/** Sessions and queues empty smaller databases in normal use. */
+/**
+ * Databases with fewer rows are not checked for lost rows, because sessions and queues can empty them in normal use.
+ */
 const MIN_ROWS = 100
 /** Applications purge old history, but rarely more than this share of all rows at once. */
 const LOST_SHARE = 0.75
-/** With fewer, emptying a few tables is normal use. */
+/**
+ * The number of non-empty tables is compared only from this many on. In a smaller database, emptying a few tables is
+ * normal.
+ */
 const MIN_FILLED_TABLES = 6
 
 /**
- * Returns the paths of the servers whose rows are counted. Their files come and go, and are replaced by a dump whenever one can be
- * made. A server that has never been dumped can be judged only by its files.
+ * Returns the data paths of database servers that are checked by row counts instead of by files. Their files change
+ * constantly, and a dump replaces them when possible. A server that was never dumped is still checked by its files.
  */
 export function pathsJudgedByRows(components: readonly Component[], earlier: readonly Receipt[]): string[] {
   const lists = [components, ...earlier.map((receipt) => receipt.components)]
@@ -34,12 +39,13 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
   )
   const opened = components.flatMap(({database, name}): FindingDraft[] => {
     const now = countsOf(name, components)
-    // A backup in between may have had no dump.
+    // Compare with the latest backup that has row counts, because the previous backup may have had no dump.
     const reference = earlier.find((receipt) => countsOf(name, receipt.components) !== undefined)
     if (now === undefined || reference === undefined || isVolatile(name)) return []
     const before = countsOf(name, reference.components)!
     const largest = Math.max(...(reference.components ?? []).map((component) => component.database?.rows ?? 0))
-    // Applications keep caches and logs in further SQLite files.
+    // Ignore lost rows in SQLite files other than the largest database, because applications keep caches and logs in
+    // them.
     const isMinor = database?.engine === 'sqlite' && before.rows < largest
     const loss = lossBetween(before, now)
     if (isMinor || loss === undefined || open.some(({subject}) => pathOfSubject(subject) === name)) return []
@@ -49,7 +55,7 @@ export function inspectRows(context: ComponentContext, earlier: readonly Receipt
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quoted(name)} has ${loss}`,
-        nextStep: `To get them back, run: ${restoreCommand(service, reference)}`,
+        nextStep: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOn(reference)],
       },
     ]

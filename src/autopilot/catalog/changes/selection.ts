@@ -1,4 +1,6 @@
-/** A list that keeps only row numbers, and creates its items on demand. All files of a backup may be in it. */
+/**
+ * A lazy list that stores only row numbers and creates its items on demand, so that it can hold every file of a backup.
+ */
 export class Selection<T> implements Iterable<T> {
   constructor(
     private readonly rows: Int32Array,
@@ -29,7 +31,7 @@ export class Selection<T> implements Iterable<T> {
     return new Selection(kept, this.itemAt)
   }
 
-  /** `convert` runs whenever an item is read. */
+  /** Maps the list lazily: `convert` runs each time an item is read. */
   map<U>(convert: (item: T, row: number) => U): Selection<U> {
     return new Selection(this.rows, (row) => convert(this.itemAt(row), row))
   }
@@ -51,7 +53,7 @@ export class Selection<T> implements Iterable<T> {
     return Array.from(this.rows.subarray(0, count), (row) => this.itemAt(row))
   }
 
-  /** @param other a part of this list, in the same order */
+  /** Returns this list without the items of `other`, which must be a subset in the same order. */
   without(other: Selection<unknown>): Selection<T> {
     let next = 0
     return this.filter((_, row) => {

@@ -3,19 +3,24 @@ import type {FileEntry} from '../records.js'
 import {isGone, type Loss} from './compare.js'
 import {parentOf} from './paths.js'
 
-/** Fewer deleted files are everyday tidying, and fewer overwritten files are everyday editing. */
+/**
+ * Minimum numbers of deleted and of overwritten files for a finding. Smaller numbers are everyday tidying and editing.
+ */
 const MIN_GONE_FILES = 5
 const MIN_OVERWRITTEN_FILES = 8
-/** From this number of lost files on, a quarter of a tree is a large share. Below it, a third is. */
+/**
+ * With at least this many lost files, losing a quarter of a directory is reported. With fewer, the threshold is a
+ * third.
+ */
 const MANY_FILES = 25
-/** If more subtrees have a large loss, their parent is reported instead. */
+/** If more than this many subdirectories have a large loss, their parent is reported instead. */
 const MAX_SEPARATE_TREES = 2
 
 export interface Tally {
   total: number
-  /** Deleted, truncated or overwritten. */
+  /** Number of files that were deleted, truncated or overwritten. */
   lost: number
-  /** Deleted or truncated. */
+  /** Number of files that were deleted or truncated. */
   gone: number
 }
 
@@ -62,7 +67,7 @@ export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, v
   return trees
 }
 
-/** Returns the paths of the few trees that explain all large losses. None of them contains another. */
+/** Returns a few non-overlapping directories that together contain all large losses. */
 export function damagedTrees(trees: readonly Tree[]): string[] {
   const reports = new Map<Tree, Tree[]>()
   let reported: Tree[] = []
@@ -80,7 +85,8 @@ function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
   for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
   if (below.length === 0) return tree.isVital || isLarge(rest)
   if (rest.total === 0) return below.length > 1
-  // A loss that is spread over a library crosses the threshold in one folder first. Its siblings would follow one by one.
+  // A loss spread over a whole library crosses the threshold in one folder first. Report the parent, instead of each
+  // sibling folder in turn.
   const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
   return isSpreading || rest.gone * 2 > rest.total
 }

@@ -6,7 +6,7 @@ import type {Selection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
-/** In a larger component, a file that is not named like a database is not taken for the main file. */
+/** Only components with at most this many files can have a main file that is not named like a database. */
 const MAX_SMALL_COMPONENT_FILES = 10
 
 /**
@@ -22,7 +22,7 @@ export function vitalLosses(
 ): Set<string> {
   const vital = new Set<string>()
   if (!losses.some((loss) => isGone(loss))) return vital
-  // Only a few files can be vital, and looking for their replacements is expensive.
+  // Narrow down the candidates first, because searching for the replacement of a lost file is expensive.
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
     .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)
@@ -48,7 +48,10 @@ export function vitalLosses(
   return vital
 }
 
-/** A dated dump is replaced if a file of a similar size arrives whose name differs only in its numbers. */
+/**
+ * Drops deleted files that were replaced, such as dated dumps: a new file has a similar size, and a name that differs
+ * only in its numbers.
+ */
 function withoutReplaced(gone: readonly FileEntry[], arrivals: Iterable<FileEntry>): FileEntry[] {
   if (gone.length === 0) return []
   const largest = new Map(gone.map((file) => [withoutNumbers(file.path), -1]))

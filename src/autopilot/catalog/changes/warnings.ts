@@ -3,16 +3,19 @@ import type {Finding, FindingDraft} from '../records.js'
 import {shortHash} from './paths.js'
 import {quoted, unchanged} from './wording.js'
 
-/** A warning that comes and goes stays one finding, unless it is absent for this long. */
+/** An intermittent warning remains the same finding, unless it stays absent for this long. */
 const QUIET_MS = 28 * DAY_MS
 const MAX_CLASSES = 50
-/** Further classes join the newest finding, so that a program with ever-changing warnings cannot alert every night. */
+/**
+ * Maximum findings about warnings. Further kinds of warning join the newest finding, so that ever-changing warnings
+ * cannot alert every night.
+ */
 const MAX_FINDINGS = 5
 
 export interface SeenWarning {
   /** Hash of the warning without its paths and numbers. */
   readonly class: string
-  /** Subject of the finding that reported it. */
+  /** Subject of the finding that reported this warning. */
   readonly subject: string
   readonly seenAt: number
 }
@@ -22,11 +25,11 @@ interface WarningInput {
   readonly now: number
   readonly warnings: readonly string[]
   readonly findings: readonly Finding[]
-  /** Absent after the state database was lost. */
+  /** The warnings of earlier backups. Undefined after the state database was lost. */
   readonly seen: readonly SeenWarning[] | undefined
 }
 
-/** Reports all new classes of warnings in one finding, and keeps the findings of recent classes. */
+/** Opens one finding for all new kinds of warning, and keeps the findings of recently seen warnings open. */
 export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarning[]} {
   const {service, now, warnings} = input
   const recorded = input.findings.filter(({kind}) => kind === 'source-warning')
@@ -60,7 +63,10 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
   return {findings, seen: [...others, ...added].slice(-MAX_CLASSES)}
 }
 
-/** Programs write `tar: NAME: reason`, so the text after the last colon is the reason. */
+/**
+ * Returns a key for the kind of a warning. Programs print `tar: NAME: reason`, so the text after the last colon
+ * identifies the kind.
+ */
 function classOf(warning: string): string {
   const fields = warning
     .slice(-1000)

@@ -16,7 +16,10 @@ export function restoreCommand(service: string, hold: Hold, isGuest = false): st
   return `homelab autopilot backup restore ${service} --before ${nextSecond}${isGuest ? '' : ' --to DIR'}`
 }
 
-/** The run in the subject makes a later loss in the same place a new finding, even if this one was acknowledged. */
+/**
+ * Builds the subject of a finding from a path and a run ID. The run ID makes a later loss at that path a new finding,
+ * even after an acknowledgement.
+ */
 export function subjectSince(path: string, {run}: Hold): string {
   return `${path}${SINCE}${run}`
 }
@@ -31,7 +34,7 @@ export function isOpen(finding: Finding): boolean {
   return finding.acknowledgedAt === undefined
 }
 
-/** Returns the draft that leaves a recorded finding as it is. */
+/** Returns a draft that keeps a recorded finding unchanged. */
 export function unchanged({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
   return {kind, subject, severity, message, nextStep, holds}
 }

@@ -1,6 +1,9 @@
 import type {Engine} from '../engine.js'
 
-/** mongodump is not consistent on a standalone server, but its files are while it is paused: the journal is among them. */
+/**
+ * MongoDB has no dumper, because mongodump is not consistent on a standalone server. Its files are consistent while it
+ * is paused, since they include the journal.
+ */
 export const mongodb: Engine = {
   name: 'mongodb',
   title: 'MongoDB',

@@ -11,7 +11,7 @@ const DUMP_FILE = 'dump.sql'
 const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
 const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
-/** A new data directory has root accounts without a password. These statements close them if the dump does not replace them. */
+/** SQL that locks the passwordless root accounts of a new data directory, in case the dump does not replace them. */
 const CLOSE_ROOT = {
   MariaDB: `DROP USER IF EXISTS root@'127.0.0.1', root@'::1';
     SET PASSWORD = '${UNUSABLE_HASH}';
@@ -68,7 +68,8 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       })
     }
 
-    // Only InnoDB has snapshots. A lock on the whole server needs an administrator.
+    // Only InnoDB supports consistent snapshots, so other tables need a lock. Locking the whole server needs an
+    // administrator.
     const needsLock = namesOf('needs-lock').some((name) => databases.includes(name))
     const lock = isAdmin && databases.length > 1 ? '--lock-all-tables' : '--lock-tables'
     // The system tables come last, so that routines can be loaded into a newer server.
@@ -89,7 +90,10 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
   })
 }
 
-/** A data directory is replaced by a restore, so it needs every account that can be read. A remote server keeps its accounts. */
+/**
+ * Decides which accounts to dump. A restore replaces a local data directory, so that needs every readable account. A
+ * remote server keeps its accounts.
+ */
 function accountsToDump(isAdmin: boolean, hasDirectory: boolean, database: string | undefined): 'all' | 'own' | 'none' {
   if (hasDirectory) return isAdmin ? 'all' : 'own'
   return isAdmin && database === undefined ? 'all' : 'none'
@@ -150,7 +154,7 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
     const damage = records.find(([, operation, type]) => operation === 'check' && type?.toLowerCase() === 'error')
     if (damage !== undefined) return fail('check-failed', `CHECK TABLE failed for ${damage[0]}: ${damage[3]}`)
 
-    // The files come last, so that their options never apply to the private server.
+    // Copy the saved option files last, so that their options never apply to the temporary server.
     for (const name of files.filter((file) => !(needsUpgrade && file.endsWith('_upgrade_info')))) {
       yield* run(shell, 'umask 077; cat >"$1"', {args: [`${dataPath}/${name}`], inputFile: `${folder}/${name}`})
     }
@@ -175,7 +179,10 @@ function serverOptions(settings: DumpContents['settings']): Result<string, Failu
   return ok(lines.join('\n'))
 }
 
-/** @param text the variable `version`, or the output of `mariadbd --version` */
+/**
+ * Parses the product and version of a server.
+ * @param text the variable `version`, or the output of `mariadbd --version`
+ */
 function parseVersion(text: string): {product: 'MariaDB' | 'MySQL'; series: string} {
   const [, series = 'unknown'] = /(?:^| Ver )(\d+\.\d+)/.exec(text) ?? []
   return {product: text.includes('MariaDB') ? 'MariaDB' : 'MySQL', series}
@@ -188,7 +195,10 @@ function parseRecords(output: string): string[][] {
     .map((line) => line.split('\t'))
 }
 
-/** @param records the count, the database and the table */
+/**
+ * Converts the output of a script to row counts by table.
+ * @param records the count, the database and the table
+ */
 function rowCounts(records: readonly (readonly string[])[]): RowCounts {
   const entries = records.map(([count, ...names]) => [names.join('.'), Number(count)] as const)
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)))
@@ -199,7 +209,7 @@ function run(shell: Shell, script: string, options?: ScriptOptions): Async<strin
   return shell.run(script, options).mapErr((failed) => {
     const kind = SCRIPT_FAILURES.find((candidate) => failed.message.includes(`${candidate}: `))
     const message = kind === undefined ? failed.message : failed.message.replace(`${kind}: `, '')
-    // SQL errors quote rows and statements, which may contain secrets.
+    // Strip the details of SQL errors, because they quote rows and statements that may contain secrets.
     return {...failed, kind: kind ?? failed.kind, message: message.replace(/ (near|entry|value:) '.*/s, ' $1 …')}
   })
 }

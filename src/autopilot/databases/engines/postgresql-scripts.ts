@@ -126,18 +126,21 @@ const TABLE_NAME = `translate(n.nspname || '.' || c.relname, chr(10) || chr(13),
 const USER_RELATIONS = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'`
 
-/** After the login: $1: database */
+/** Shell script that describes one database as JSON. Its arguments are those of `LOG_IN`, then the database name. */
 export const DESCRIBE_DATABASE = `${LOG_IN}
 export PGDATABASE="$1"
 query "SELECT json_build_object(
   'isReadable', NOT EXISTS (SELECT FROM ${USER_RELATIONS} AND c.relkind = 'r' AND NOT has_table_privilege(c.oid, 'SELECT')),
   'extensionTables', ARRAY(SELECT ${TABLE_NAME} FROM ${USER_RELATIONS} AND c.oid IN (SELECT unnest(extconfig) FROM pg_extension)))"`
 
-/** After the login: options for pg_dumpall */
+/** Shell script that dumps the roles. Its arguments are those of `LOG_IN`, then options for pg_dumpall. */
 export const DUMP_ROLES = `${LOG_IN}
 exec pg_dumpall --no-password --roles-only --database="$PGDATABASE" $restrict "$@"`
 
-/** After the login: $1: database. As an argument of pg_dump, its name could be read as a connection string. */
+/**
+ * Shell script that dumps the database named after the arguments of `LOG_IN`. The name is passed in a variable, because
+ * pg_dump could read an argument as a connection string.
+ */
 export const DUMP_DATABASE = `${LOG_IN}
 export PGDATABASE="$1"
 exec pg_dump --no-password --create --no-tablespaces --lock-wait-timeout=600000 $restrict`
@@ -169,7 +172,10 @@ export const OUTLINE_DUMP = String.raw`
 LC_ALL=C grep -anoE 'FROM stdin;$|^\\\.$|^-- (Data for Name: .*|load via partition root|PostgreSQL database (cluster )?dump complete$)' "$1"
 [ $? -le 1 ]`
 
-/** Removes its arguments. $1: data directory, $2: private folder for the socket, $3: version or empty, $4: superuser */
+/**
+ * The start of the scripts for a temporary server. It consumes four arguments.
+ * $1: data directory, $2: private folder for the socket, $3: version or empty, $4: superuser
+ */
 const SCRATCH = `${TOOLS}
 export PGDATA="$1" PGHOST="$2" PGPORT=5432 PGUSER="$4" PGDATABASE=template1
 find_programs "$3" postgres initdb psql
@@ -209,13 +215,16 @@ for _ in $(seq 3000); do
 done
 fail "the server did not start: $(tail -n 2 "$PGHOST/log")"`
 
-/** stdin: the dump of the roles. The superuser exists already, and must be able to log in until the load is complete. */
+/**
+ * Shell script that loads the dump of the roles from stdin. The superuser exists already, and must be able to log in
+ * until the load is complete.
+ */
 export const LOAD_ROLES = `${SCRATCH}
 existing=$(sql -c "SELECT format('CREATE ROLE %I;', current_user)") || exit
 roles() { grep -vxF -e "$existing" && echo 'ALTER ROLE CURRENT_USER LOGIN;'; }
 load roles`
 
-/** $1: database, stdin: its dump */
+/** Shell script that loads the database $1 from the dump on stdin. */
 export const LOAD_DATABASE = `${SCRATCH}
 # The dump creates its database, so that the owner, the locale and the settings also return for those that initdb has created.
 case $1 in postgres | template1)

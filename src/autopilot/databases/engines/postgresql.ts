@@ -37,14 +37,14 @@ const SETTINGS = z.object({
 })
 type Settings = z.infer<typeof SETTINGS>
 
-/** Runs a script that begins with the login. */
+/** Runs a script that starts with `LOG_IN`. */
 type RunLoggedIn = (script: string, args?: readonly string[], outputFile?: string) => Async<string>
 
 export const postgresql: Engine = {
   name: 'postgresql',
   title: 'PostgreSQL',
   markers: ['PG_VERSION'],
-  // The folder of each database has a PG_VERSION, too.
+  // Check for `global/pg_control`, because the subfolder of each database also has a PG_VERSION file.
   isDataDirectory: '[ -f "$1/global/pg_control" ]',
   dumper: {connect, load},
 }
@@ -102,7 +102,8 @@ function dump(folder: string, only: string | undefined, run: RunLoggedIn, shell:
       const file = fileOf(folder, name)
       yield* run(scripts.DUMP_DATABASE, [name], file)
       for (const [table, rows] of yield* readDump(file, shell)) {
-        // An extension inserts rows of its own, which are not in the dump.
+        // Do not compare the row counts of extension tables, because an extension inserts rows that are not in the
+        // dump.
         if (!database.extensionTables.includes(table)) addRows(tables, `${name}.${table}`, rows)
       }
 
@@ -129,14 +130,15 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
   const socketFolder = `/tmp/homelab-postgresql-${randomUUID()}`
   const loading = safeTry(async function* () {
     const settings = SETTINGS.safeParse(contents.settings).data
-    if (settings === undefined) return fail('check-failed', 'the description of the dump is damaged')
+    if (settings === undefined) return fail('check-failed', 'the manifest of the dump is damaged')
     const databases = yield* parse(settings.databases, z.array(z.string())).mapErr(blameDump)
     const rolesFile = `${folder}/${ROLES_FILE}`
     for (const file of [rolesFile, ...databases.map((name) => fileOf(folder, name))]) {
       yield* readDump(file, shell).mapErr(blameDump)
     }
 
-    // Only the same major version can use the directory afterwards. A dump of a remote server is loaded just to test it.
+    // A data directory must be created with the original major version. A dump of a remote server is loaded only as a
+    // test, so any version will do.
     const version = settings.origin === 'directory' ? settings.version : ''
     const run = (script: string, args: readonly string[], inputFile = ''): Async<string> =>
       shell.run(script, {args: [dataPath, socketFolder, version, settings.superuser, ...args], inputFile})
@@ -156,7 +158,7 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
     }
 
     yield* run(scripts.STOP_SERVER, [settings.superuserLogin])
-    // The configuration comes last, because it can make a server run commands and open connections.
+    // Restore the configuration last, because it can make a server run commands and open connections.
     if (settings.origin === 'directory') {
       const inputFile = `${folder}/${CONFIGURATION_FILE}`
       yield* shell.run(scripts.UNPACK_CONFIGURATION, {args: [dataPath], inputFile}).mapErr(blameDump)
@@ -176,7 +178,10 @@ function initdbOptions({checksums, collate, ctype, encoding, locale, localeProvi
   return options
 }
 
-/** The name of a database may contain slashes. The buffer replaces unpaired surrogates, which cannot be encoded. */
+/**
+ * Returns the dump file of a database. The name is encoded, because it may contain slashes. The buffer replaces
+ * unpaired surrogates, which cannot be encoded.
+ */
 function fileOf(folder: string, database: string): string {
   return `${folder}/database-${encodeURIComponent(Buffer.from(database).toString())}.sql`
 }
@@ -215,7 +220,7 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     } else if (text === 'FROM stdin;') {
       if (isInSection) firstRow = line + 1
     } else if (text === '-- load via partition root') {
-      // These rows may end up in another partition.
+      // Do not count rows that are loaded through the partition root, because they may end up in another partition.
       table = undefined
     } else {
       const [, name, schema] = /^-- Data for Name: (.*); Type: TABLE DATA; Schema: (.*); Owner: /s.exec(text) ?? []
@@ -227,7 +232,7 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
   return isComplete ? tables : undefined
 }
 
-/** Adds, because two tables can have the same qualified name: `"a.b".c` and `a."b.c"`. */
+/** Adds rows to a table's count. Two tables can have the same qualified name, such as `"a.b".c` and `a."b.c"`. */
 function addRows(tables: Map<string, number>, table: string, rows: number): void {
   tables.set(table, (tables.get(table) ?? 0) + rows)
 }
@@ -244,7 +249,10 @@ function blameDump(failed: Failure): Failure {
   return reclassify(failed, 'check-failed')
 }
 
-/** Gives a failed script its kind. A full disk or an unreachable host says nothing about the dump or the programs. */
+/**
+ * Sets the failure kind of a failed script. A full disk or an unreachable host keeps its own kind, because the dump and
+ * the programs are not at fault.
+ */
 function reclassify(failed: Failure, kind: Failure['kind']): Failure {
   if (failed.kind !== 'task-failed') return failed
   return {...failed, kind: failed.message.includes('No space left on device') ? 'no-capacity' : kind}

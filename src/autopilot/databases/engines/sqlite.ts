@@ -4,7 +4,9 @@ import type {Async} from '../../catalog/payload.js'
 import type {RowCounts} from '../engine.js'
 import type {Shell} from '../shell.js'
 
-/** The files beside a database that are part of it. `-shm` is only an index, which SQLite rebuilds. */
+/**
+ * The suffixes of the journal files that belong to an SQLite database. `-shm` is only an index, which SQLite rebuilds.
+ */
 export const JOURNALS = ['-wal', '-journal'] as const
 
 /** Runs the statements on stdin, or with a second argument copies the database there. For hosts without the sqlite3 program. */
@@ -86,14 +88,14 @@ select printf('select %Q, count(*) from "%w";', hex(name), name) from sqlite_mas
 SQL
 true`
 
-/** Errors that say nothing about the file: the tool is older than the application, or lacks one of its extensions. */
+/** Matches errors that do not mean damage: the tool is older than the application, or lacks one of its extensions. */
 const UNCHECKABLE =
   /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
-/** The application has stored data that breaks its own rules. The file is intact. */
+/** Matches constraint violations. The application has stored invalid data, but the file is intact. */
 const CONSTRAINT = /^(?:NULL value in|CHECK constraint failed|(?:NUMERIC|TEXT) value in|non-\w+ value in)/
 
 export interface SqliteCheck {
-  /** What is wrong with the file. */
+  /** The damage that the check found. */
   readonly damage?: string
   /** Why the file could not be checked. */
   readonly unchecked?: string

@@ -12,9 +12,9 @@ const BATCH_LENGTH = 2 ** 20
 
 /** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
 export interface FileListWriter {
-  /** Receives the tar stream. */
+  /** The parser that receives the tar stream and produces the entries of the list. */
   readonly listing: TarListing
-  /** Call this after `listing.end`. */
+  /** Finishes writing the file list and returns its checksums. Call it after `listing.end`. */
   finish(): Promise<Checksums>
   close(): Promise<void>
 }
@@ -27,7 +27,7 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
   const flush = async (): Promise<void> => {
     const data = gzipSync(batch)
     batch = ''
-    // Thrown by `finish`, so that a full disk is not mistaken for a malformed archive.
+    // Defer a write error until `finish`, so that a full disk is not mistaken for a malformed archive.
     await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
   }
   return {
@@ -45,7 +45,7 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
   }
 }
 
-/** Reads a list that this installation wrote. Throws if it does not match its seal. */
+/** Reads a file list that this installation wrote. Throws if the list does not match its block checksums. */
 export async function readFileList(
   folder: SharedFolder,
   name: string,

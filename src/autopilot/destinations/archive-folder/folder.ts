@@ -15,7 +15,7 @@ export interface ServiceFolder {
   readonly autopilot: Autopilot
 }
 
-/** Carries a failure through a byte stream, which can only throw. */
+/** Wraps a `Failure` in an `Error`, because a byte stream can report failures only by throwing. */
 export class StreamFailure extends Error {
   constructor(readonly failure: Failure) {
     super(failure.message)
@@ -39,11 +39,15 @@ export async function withFolder<T>(
   }
 }
 
-/** Runs code that throws. If the disk has disappeared in the meantime, that is reported instead of the error. */
+/** Runs file operations that may throw. Fails like `explain`. */
 export function attempt<T>(at: ServiceFolder, action: 'read' | 'write to', work: () => Promise<T> | T): Async<T> {
   return ResultAsync.fromThrowable(async () => work())().orElse((error) => explain(at, action, error))
 }
 
+/**
+ * Converts a filesystem error to a failure: `no-capacity` for a full disk, otherwise `task-failed`. If the disk has
+ * been disconnected, fails like `MarkedFolder.check` instead.
+ */
 export function explain(at: ServiceFolder, action: 'read' | 'write to', error: unknown): Result<never, Failure> {
   return at.disk.check().andThen(() => err(failureOf(at, action, error)))
 }
@@ -57,8 +61,8 @@ function failureOf(at: ServiceFolder, action: string, error: unknown): Failure {
   if (error instanceof StreamFailure) return error.failure
   const address = addressOf(at)
   if (codeOf(error) === 'EFBIG') {
-    return failure('no-capacity', `the disk of ${address} cannot hold so large a file: FAT ends at 4 GiB`, {
-      hint: 'Format it with exFAT or ext4, or use backend: restic, which stores smaller files',
+    return failure('no-capacity', `the disk of ${address} cannot store a file this large: FAT limits files to 4 GiB`, {
+      hint: 'Format the disk with exFAT or ext4, or use backend: restic, which stores smaller files',
     })
   }
 

@@ -6,11 +6,11 @@ import {codeOf, type SharedFolder} from '../shared-folder.js'
 import type {SigningKey, Trust} from '../signing.js'
 import {parseSummary} from '../summary.js'
 
-/** Enough for the seal of a 40 TiB archive. */
+/** Size limit for a manifest. It is enough for the block checksums of a 40 TiB archive. */
 const MAX_BYTES = 2 ** 26
-/** `ID.FORMAT` or `ID.FORMAT.COMPRESSION`. The name can never lead out of the folder. */
+/** Matches an archive name, `ID.FORMAT` or `ID.FORMAT.COMPRESSION`. A matching name cannot point outside the folder. */
 const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
-/** Errors that say nothing about the file, because this machine has run out of resources. */
+/** Error codes that mean that this machine ran out of resources, not that the file is damaged. */
 const EXHAUSTED = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
@@ -21,7 +21,7 @@ const manifestSchema = z.object({
   version: z.literal(1),
   service: z.string(),
   run: z.string(),
-  /** Random, and different for each replica of a backup. Absent in older backups. */
+  /** A random value that differs for each replica of a backup. Absent in older backups. */
   nonce: text,
   configFile: text,
   computer: text,
@@ -31,7 +31,7 @@ const manifestSchema = z.object({
   compression: z.enum(['zstd', 'gzip', 'lz4', 'none']),
   /** Checksum of the archive file. */
   sha256: z.string(),
-  /** Absent in the oldest backups. */
+  /** The block checksums of the archive. Absent in the oldest backups. */
   seal: z.optional(sealSchema),
   storedBytes: z.int(),
   /** Total size of the files in the archive. */
@@ -45,7 +45,7 @@ const manifestSchema = z.object({
   volume: text,
   notes: text,
   summary: z.optional(z.unknown()),
-  // Versions from before the catalog wrote these fields instead of `summary`.
+  // Old versions of homelab, which had no catalog yet, wrote these fields instead of `summary`.
   parts: z.optional(z.unknown()),
   warnings: z.optional(z.unknown()),
   counts: z.optional(z.boolean()),
@@ -57,7 +57,10 @@ export interface StoredManifest extends Manifest {
   readonly trust: Trust
 }
 
-/** Returns the ID with which the names of all files of a backup begin. The run ID may come from a guest's notes. */
+/**
+ * Returns the ID of a backup, which is the prefix of all its file names. The run ID is untrusted: it may come from a
+ * guest's notes.
+ */
 export function idFor({run, time}: Label): string {
   const timestamp = new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')
   return `${timestamp}Z-${run.replaceAll(/[^\w-]/g, '_').slice(0, 100)}`
@@ -75,7 +78,10 @@ export function isOpaque(manifest: Manifest): boolean {
   return manifest.opaque === true || manifest.volume !== undefined || formatOf(manifest) !== 'tar'
 }
 
-/** Returns undefined if the file is missing, unreadable or not the manifest of the backup that its name promises. */
+/**
+ * Reads a manifest. Returns undefined if the file is missing or unreadable, or describes another backup than its name
+ * says.
+ */
 export function readManifest(
   folder: SharedFolder,
   file: string,
@@ -87,7 +93,7 @@ export function readManifest(
     const manifest = manifestSchema.safeParse(signed).data
     if (manifest === undefined || `${idOf(manifest)}.json` !== file) return undefined
     const trust = key?.check(signed, signature) ?? 'unsigned'
-    // A signed backup of another service must not pass for one of this service.
+    // A valid signature is not enough: the signed backup of another service must not be accepted for this service.
     return {...manifest, trust: trust === 'signed' && manifest.service !== service ? 'unsigned' : trust}
   } catch (error) {
     if (EXHAUSTED.has(codeOf(error) ?? '')) throw error
@@ -106,8 +112,9 @@ export function manifestText(manifest: Manifest, key: SigningKey | undefined): s
 export function listedFrom(folder: SharedFolder, manifest: StoredManifest, medium: string | undefined): Listed {
   const stats = folder.stat(manifest.archive)
   const message = visibleDamage(folder, manifest)
-  // The nonce tells our own copies apart, which may be finished within one tick of the clock. A copy that someone else made has
-  // its own ctime. Where that has only whole seconds, as on FAT, the marker tells two disks apart.
+  // The object ID must differ between copies. The nonce distinguishes the autopilot's own copies, even if they have the
+  // same ctime. A copy made by someone else has another ctime. Where ctime has only whole seconds, as on FAT, the
+  // marker distinguishes the disks.
   const nonce = manifest.nonce === undefined ? '' : ` ${manifest.nonce}`
   const disk = stats !== undefined && stats.ctimeMs % 1000 === 0 ? ` ${medium}` : ''
   return {
@@ -121,13 +128,16 @@ export function listedFrom(folder: SharedFolder, manifest: StoredManifest, mediu
   }
 }
 
-/** The catalog compares this text with recorded ones, so its format must not change. */
+/**
+ * Returns a fingerprint that changes when a file is modified. The catalog compares it with recorded ones, so its format
+ * must not change.
+ */
 export function fingerprintOf(folder: SharedFolder, archive: string): string {
   const stats = folder.stat(archive)
   return `${stats?.size} ${stats?.ctimeMs ?? 0}`
 }
 
-/** Describes damage that shows without reading the archive. */
+/** Describes damage that can be detected without reading the archive, such as a wrong size. */
 export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): string | undefined {
   const {archive, storedBytes, trust} = manifest
   if (trust === 'changed') return `the manifest of ${idOf(manifest)} has changed since it was written`

@@ -37,12 +37,19 @@ export function suffixOf(compression: Compression): string {
   return compression === 'none' ? '' : COMPRESSORS[compression].suffix
 }
 
-/** @throws the errors of `input`, and `StreamFailure` if the compressor fails */
+/**
+ * Compresses a byte stream.
+ * @throws the errors of `input`, and `StreamFailure` if the compressor fails
+ */
 export function compressed(input: Chunks, packer: Program | undefined, programs: Programs): Chunks {
   return packer === undefined ? input : pipeThrough(input, packer, programs, false)
 }
 
-/** @throws the errors of `input`, `Damaged` if the decompressor rejects the data, and `StreamFailure` if it is missing or killed */
+/**
+ * Decompresses a byte stream.
+ * @throws the errors of `input`, `Damaged` if the decompressor rejects the data, and `StreamFailure` if it is missing
+ * or killed
+ */
 export function decompressed(input: Chunks, compression: Compression, programs: Programs): Chunks {
   if (compression === 'none') return input
   return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-c']}, programs, true)
@@ -54,20 +61,23 @@ export function testedByDecompressor(input: Chunks, compression: Compression, pr
   return pipeThrough(input, {command: compression, args: [...COMPRESSORS[compression].unpack, '-t']}, programs, true)
 }
 
-/** @param validates true if an error exit of the program means that the input is damaged */
+/**
+ * Pipes a byte stream through a program.
+ * @param validates true if an error exit of the program means that the input is damaged
+ */
 async function* pipeThrough(input: Chunks, program: Program, programs: Programs, validates: boolean): Chunks {
   const {ended, process: child, stop} = programs.start(program)
   let inputError: Error | undefined
   async function feed(): Promise<void> {
     for await (const chunk of input) {
-      // Waiting for each write lets the input reuse its memory.
+      // Wait for each write to finish, so that the input can reuse its buffer.
       const error = await new Promise((done) => child.stdin.write(chunk, done))
-      // A write fails only if the program has ended, and then its exit status says more.
+      // A write fails only if the program has exited. Ignore the error, because the exit status is more informative.
       if (error) return
     }
   }
 
-  // The input ends normally after an error, so that the program exits; the error is thrown below.
+  // After an input error, `feed` closes stdin normally so that the program exits. The error is thrown afterwards.
   void feed()
     .catch((error: Error) => (inputError = error))
     .then(() => child.stdin.end())
@@ -77,7 +87,8 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
     for await (const chunk of child.stdout) yield chunk as Buffer
     isDrained = true
   } catch (error) {
-    // Bun destroys the output of a program that it could not start. The exit status names that cause.
+    // Bun destroys the stdout of a program that it could not start. Defer this error, because the exit status has the
+    // real cause.
     outputError = error as Error
   } finally {
     if (!isDrained) stop()

@@ -53,13 +53,16 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
   })
 }
 
-/** Reads and decompresses a replica from the storage medium. */
+/**
+ * Verifies a replica by reading and decompressing it from the storage medium. Damage is a result, not a failure. Fails
+ * with `not-found` if the manifest is missing, and like `explain` if the disk cannot be read.
+ */
 export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadResult> {
   let damage: Damage | undefined
   const onDamage: OnDamage = (found) => (damage = found)
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, onDamage)
-    // Taken before the read, so that the next listing notices a change during the read.
+    // Take the fingerprint before the read, so that the next listing notices a change made during the read.
     const fingerprint = yield* attempt(at, 'read', () =>
       withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
     )
@@ -69,7 +72,10 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
   }).orElse((failed) => (damage === undefined ? err(failed) : ok<ReadResult>({kind: 'damaged', ...damage})))
 }
 
-/** Lists the files of a replica from its signed list. Without an intact list, it reads the archive. */
+/**
+ * Lists the files of a replica from its signed file list, or else by reading the archive. Fails with `not-supported`
+ * for disk images, with `not-found` if the replica is missing, and with `check-failed` if it is damaged.
+ */
 export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   return safeTry(async function* () {
     const manifest = yield* manifestFor(at, receipt, () => {})
@@ -91,7 +97,9 @@ export function isDamage(error: unknown): error is Error {
   return error instanceof Damaged || error instanceof UnexpectedEntry || LOST.has(codeOf(error) ?? '')
 }
 
-/** Returns the manifest that belongs to a receipt. Someone may have put another backup in its place. */
+/**
+ * Returns the manifest that belongs to a receipt, after checking that nobody has replaced the backup with another one.
+ */
 function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDamage): Async<StoredManifest> {
   const {name} = at.target.service
   const found = withFolder(at, (folder) => {
@@ -119,7 +127,7 @@ function archiveReader(
     const folder = SharedFolder.open(at.root, at.target.service.name)
     if (folder === undefined) throw new Damaged(`${archive} is gone`)
     try {
-      // An unsigned seal proves nothing, so a new one is computed while the file is compared with its checksum.
+      // Unsigned block checksums cannot be trusted. Compute new ones while comparing the whole file with its checksum.
       if (seal === undefined) {
         const measured = (await sealerOf(folder.read(archive, {...options, end: storedBytes}))).end()
         if (measured.sha256 !== sha256) throw modified(folder, archive)
@@ -134,7 +142,7 @@ function archiveReader(
   }
 }
 
-/** Passes stored data to a sink, and tells failures of the replica from failures of the sink. */
+/** Passes stored data to a sink, and distinguishes read errors from errors of the sink. */
 function deliver(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDamage): Async<void> {
   let readError: unknown
   const chunks = (async function* () {
@@ -145,7 +153,8 @@ function deliver(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDama
       throw error
     }
   })()
-  // `Readable.from` throws the sink's own error into its generator. This layer keeps that from counting as a read error.
+  // `Readable.from` throws the sink's own error into its generator. This extra generator keeps that from counting as a
+  // read error.
   const forward = async function* (): Chunks {
     for await (const chunk of chunks) yield chunk
   }

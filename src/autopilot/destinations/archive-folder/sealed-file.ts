@@ -3,14 +3,20 @@ import type {FileHandle} from 'node:fs/promises'
 import type {ReadOptions, SharedFolder} from '../shared-folder.js'
 
 const BLOCK_BYTES = 32 * 2 ** 20
-/** Divides a block. The allocator reuses buffers of this size, but asks the kernel for every larger one. */
+/**
+ * The read size, which divides the block size. The allocator reuses buffers of this size, but asks the kernel for every
+ * larger one.
+ */
 const CHUNK_BYTES = 2 ** 20
 
 /** The size of a file, and the SHA-256 (base64url) of each 32 MiB block. */
 export interface Seal {
   readonly bytes: number
   readonly blocks: string[]
-  /** Each checksum also covers the blocks before it, so that one pass gives the checksum of the file too. Absent in older backups. */
+  /**
+   * If true, each block checksum also covers the preceding blocks, so that one pass also yields the file's checksum.
+   * Absent in older backups.
+   */
   readonly cumulative?: boolean | undefined
 }
 
@@ -21,11 +27,11 @@ export interface Checksums {
 }
 
 export interface SealedReadOptions extends Pick<ReadOptions, 'fromMedium' | 'start'> {
-  /** Saves CPU time, but each chunk is valid only until the next one is requested. */
+  /** Reuses one buffer to save CPU time. Each chunk is then valid only until the next one is requested. */
   readonly reusesMemory?: boolean
 }
 
-/** Stored data differs from what was written. */
+/** Thrown if stored data differs from the data that was written. */
 export class Damaged extends Error {}
 
 /** Computes the checksums of a file while it is written or read. */
@@ -63,7 +69,10 @@ export class Sealer {
   }
 }
 
-/** Writes data after the bytes that `sealer` has seen. The checksums cover what was written, whatever others do to the file. */
+/**
+ * Appends data to a file and feeds it to `sealer`. The checksums cover the data as written, even if others modify the
+ * file.
+ */
 export async function appendSealed(file: FileHandle, sealer: Sealer, data: Uint8Array): Promise<void> {
   for (let done = 0; done < data.length;) {
     const {bytesWritten} = await file.write(data, done, data.length - done, sealer.bytes + done)
@@ -87,7 +96,8 @@ export async function* readSealed(
 ): AsyncGenerator<Uint8Array> {
   let hash = createHash('sha256')
   let offset = 0
-  // A whole block for every small file would cause a full garbage collection every few files.
+  // Size the buffer to the file. Allocating a whole block for every small file would cause frequent full garbage
+  // collections.
   const memory = reusesMemory ? Buffer.allocUnsafe(Math.max(0, Math.min(BLOCK_BYTES, seal.bytes))) : undefined
   const unchecked: Uint8Array[] = []
   for await (const chunk of folder.read(name, {end: seal.bytes, chunkBytes: CHUNK_BYTES, fromMedium, memory})) {

@@ -18,7 +18,10 @@ import {isDamage} from './read.js'
 import {modified, readSealed, type Checksums} from './sealed-file.js'
 import {copyArchive, writeStream, type Draft} from './write.js'
 
-/** A format becomes a file extension, so it must not collide with the other files of a backup. */
+/**
+ * Matches the valid archive formats. A format becomes a file extension, so it must not collide with the other files of
+ * a backup.
+ */
 const FORMAT = /^(?!json$|files$|part$)\w+$/
 
 interface UploadContext {
@@ -27,20 +30,23 @@ interface UploadContext {
   readonly id: string
   readonly label: Label
   readonly options: UploadOptions
-  /** For streams. A copied archive keeps its compression. */
+  /** The compression for a new stream. A copied archive keeps its original compression. */
   readonly compression: Compression
 }
 
 /** An archive whose data has been written, but not yet read back. */
 interface Pending extends Draft, Checksums {
   readonly sizeBytes: number
-  /** Absent for the backup of a guest. */
+  /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
-  /** Absent until the list is complete. A copied archive is listed when it is read back. */
+  /** Checksums of the file list, once it is complete. A copied archive gets its list when it is read back. */
   readonly fileList?: Checksums | undefined
 }
 
-/** Prepares to store an archive. Its files end in `.part` until `commit`, so a replica with the same ID stays until then. */
+/**
+ * Prepares to store an archive. Its files end in `.part` until `commit`, so an existing replica with the same ID
+ * survives until then. Fails with `refused` in a read-only run, and like `explain` if the folder cannot be written.
+ */
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
   return safeTry(async function* () {
     if (at.disk.medium === undefined) return fail('refused', `cannot create ${addressOf(at)} in a read-only run`)
@@ -67,7 +73,7 @@ function uploadTo(context: UploadContext): Upload {
   /** The unfinished file that a later attempt can continue. */
   let resumable: string | undefined
 
-  /** Names the archive, and starts its file list if it gets one. */
+  /** Chooses the name of the archive, and starts its file list unless it is a guest backup. */
   function start(format: string, compression: Compression, isOpaque: boolean): Async<Draft> {
     if (!FORMAT.test(format))
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
@@ -114,7 +120,10 @@ function uploadTo(context: UploadContext): Upload {
     return failAsync('not-supported', `${addressOf(at)} can store only archives and streams`)
   }
 
-  /** Wrong data cannot be continued, and a file that does not fit would take the space of all other copies. */
+  /**
+   * Discards a partial copy instead of resuming it if its data is wrong, or if it does not fit and would only block
+   * other copies.
+   */
   function stopResumingAfter({kind}: Failure): void {
     if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
   }
@@ -136,7 +145,7 @@ function uploadTo(context: UploadContext): Upload {
 
     async close() {
       await list?.close().catch(() => {})
-      // If this fails, the next upload removes the files.
+      // A failed cleanup is harmless, because the next upload removes the files.
       await attempt(at, 'write to', () =>
         folder.closeAfter(() => {
           const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
@@ -202,7 +211,8 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
     let fingerprint = fingerprintOf(folder, name)
     await drain(listing?.through(read()) ?? test())
     await listing?.end()
-    // Someone may have changed blocks that were already read. A network share may also just have updated its times late.
+    // If the file was modified during the read, blocks that were already verified may have changed. A network share may
+    // also just update its timestamps late.
     if (fingerprintOf(folder, name) !== fingerprint) {
       fingerprint = fingerprintOf(folder, name)
       await drain(test())

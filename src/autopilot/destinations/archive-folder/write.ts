@@ -26,7 +26,8 @@ interface Output {
 }
 
 /**
- * Compresses a stream into a new archive.
+ * Compresses a stream into a new archive. Fails with `check-failed` if a tar archive is incomplete, with the failure of
+ * the stream, or like `explain`.
  * @param listing receives the stream, if it is a tar archive whose files are listed
  */
 export function writeStream(
@@ -59,7 +60,8 @@ export function writeStream(
 }
 
 /**
- * Copies an archive file as it is, and continues an interrupted copy. Fails with `check-failed` if other data arrives than expected.
+ * Copies an archive file unchanged, and resumes an interrupted copy. Fails with `check-failed` if the copy does not
+ * match the checksum.
  * @param checksum SHA-256 of the original, if it is known
  */
 export function copyArchive(
@@ -85,7 +87,10 @@ function createOutput(at: ServiceFolder, {archive, folder}: Draft): Async<Output
   return created.map((file) => ({file, sealer: new Sealer()}))
 }
 
-/** Reopens an interrupted copy if the source confirms every byte of it, because those bytes are going to be signed. */
+/**
+ * Reopens an interrupted copy if its bytes match the original. They must be checked, because they are going to be
+ * signed.
+ */
 function resumeOutput(at: ServiceFolder, {archive, folder}: Draft, source: ArchiveFile): Async<Output | undefined> {
   return safeTry(async function* () {
     const file = yield* attempt(at, 'write to', () => folder.reopenFile(`${archive}${UNFINISHED}`))
@@ -129,7 +134,8 @@ function store<T>(at: ServiceFolder, {file, sealer}: Output, produce: (sink: Sin
     const produced = await produce(sink)
     if (produced.isOk()) await file.sync().catch((error: unknown) => (ownError ??= error))
     await file.close().catch((error: unknown) => (ownError ??= error))
-    // The producer fails as well when its output is not read any more, but that is only the consequence.
+    // Report the write error first. The producer also fails when nobody reads its output, but that is only a
+    // consequence.
     if (ownError !== undefined) yield* explain(at, 'write to', ownError)
     return produced
   })
@@ -159,7 +165,7 @@ async function* batched(chunks: Chunks): Chunks {
 /** Applies the destination's bandwidth limit, and ends the transfer when the run is interrupted. */
 async function* throttled({autopilot: {signal, timing}, target}: ServiceFolder, chunks: Chunks): Chunks {
   const {bytesPerSecond = Infinity} = target.destination
-  // One second of data at most, so that large blocks do not arrive in bursts.
+  // Send at most one second's worth of data at a time, so that large blocks do not cause bursts.
   const sliceBytes = Math.max(1, Math.floor(Math.min(bytesPerSecond, 2 ** 25)))
   const startedAt = timing.now()
   let bytes = 0

@@ -19,7 +19,7 @@ export const proxmoxStorage: DestinationKind = {
 }
 
 function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
-  // A destination may be used for hours, so each operation has its own reads unless it is part of a batch.
+  // A destination object may live for hours, so each operation queries the cluster again unless it is part of a batch.
   const context = (batch?: object): StorageContext => ({...opened, reads: ClusterReads.of(opened.pve, batch)})
   return {
     accepts: ['native'],

@@ -23,13 +23,16 @@ import {
 
 /** Where the backups of a service are expected. */
 interface Location {
-  /** Undefined if the guest was deleted. Its storage and VMID may then be unknown, too. */
+  /** The guest of the service. Undefined if it was deleted; its storage and VMID may then be unknown too. */
   readonly guest: Guest | undefined
   readonly storage: string | undefined
   readonly vmid: number | undefined
 }
 
-/** Lists the marked backups of a service, newest first. */
+/**
+ * Lists the backups whose notes have the mark of a service, newest first. Fails with `config-invalid` if the storage is
+ * not configured or duplicates another destination, or with the failure of a cluster request.
+ */
 export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {
   return safeTry(async function* () {
     const location = yield* locate(context, known)
@@ -37,7 +40,8 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const expected = yield* listExpected(context, location, known)
     // After the guest or the state database was lost, the backups of a former guest may be all there is to restore.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
-    // The other storages contain the originals of copies, so only the primary destination lists them.
+    // Only the primary destination searches other storages. For a copy destination, the search would find the
+    // originals.
     const isEverywhere = context.destination.isPrimary === true && (withOthers === true || guest === undefined)
     const needsOthers = withOthers !== 'never' && (withOthers || hasNothingElse)
     const others = needsOthers ? yield* listOthers(context, location, isEverywhere) : []
@@ -78,7 +82,10 @@ function locate(context: StorageContext, known: readonly Receipt[]): Async<Locat
   })
 }
 
-/** Comparing the listings is not enough: two empty destinations look different until both have stored a backup. */
+/**
+ * Fails if an earlier destination uses the same storage. Two empty destinations cannot be recognized as the same from
+ * their listings.
+ */
 async function checkDistinct(context: StorageContext, guest: Guest, storage: string): Promise<Result<void, Failure>> {
   for (const other of targetsBefore(context.autopilot.settings, context).filter(isProxmoxStorage)) {
     const otherStorage = await storageOf({...context, ...other}, guest).unwrapOr(undefined)
@@ -118,7 +125,10 @@ function listExpected(
   })
 }
 
-/** Proxmox VE hides the backups that a login may not use, and removes the privileges on a guest when the guest is deleted. */
+/**
+ * Fails if a deployed autopilot may not see the backups of a VMID. Proxmox VE hides backups from logins without
+ * privileges on the guest, and removes those privileges when the guest is deleted.
+ */
 function checkVisible({autopilot, reads, service}: StorageContext, storage: string, vmid: number): Async<void> {
   return safeTry(async function* () {
     if (!(await isDeployed(autopilot))) return ok()

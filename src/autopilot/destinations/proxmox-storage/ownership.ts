@@ -34,7 +34,8 @@ export async function ownershipOf(
 ): Promise<Ownership> {
   const knownIds = new Set(known.map(({id}) => id))
   const knownRuns = new Set(known.map(({run}) => run))
-  // A run makes one backup per storage, and none of a deleted guest. Any further volume with its ID has a copied note.
+  // A run makes one backup per storage, and none of a deleted guest. Any other volume with that run ID must have copied
+  // notes.
   const isFromOwnRun = ({run}: MarkedVolume): boolean =>
     guest !== undefined && !knownRuns.has(run) && context.autopilot.state.runs(1, run).length > 0
   const recorded = volumes.filter((volume) => knownIds.has(volume.volume) || isFromOwnRun(volume))
@@ -47,7 +48,10 @@ export async function ownershipOf(
   return {own: new Set([...own, ...matching.map(({volume}) => volume)]), foreign: compared.foreign}
 }
 
-/** Prefers the configuration in a recorded backup, because the current guest with that VMID may be someone else's. */
+/**
+ * Returns the guest configuration to compare backups with. A recorded backup is preferred, because the VMID may now
+ * belong to another guest.
+ */
 async function referenceConfig(
   context: StorageContext,
   guest: Guest | undefined,
@@ -65,7 +69,8 @@ async function compareConfigs(
 ): Promise<Ownership> {
   const {state} = context.autopilot
   const [type] = guestSelector(context.service)
-  // The catalog records only our own backups, so the foreign ones are remembered here, for as long as the identity stays the same.
+  // The catalog records only the service's own backups, so foreign ones are cached here for as long as the guest's
+  // identity stays the same.
   const key = `foreign volumes ${context.name}`
   const identity = identityOf(type, reference)
   const stored = state.rootId(key) ?? identity
@@ -75,7 +80,7 @@ async function compareConfigs(
   const own = new Set<string>()
   for (const volume of volumes.filter(({volume: id}) => !foreign.has(id)).slice(0, MAX_CONFIG_READS)) {
     const saved = await savedConfig(context, volume)
-    // Every further request would wait for its timeout, too.
+    // Stop if the cluster does not answer, because every further request would also wait for its timeout.
     if (saved.isErr() && leavesOpen(saved.error)) break
     if (saved.isErr()) continue
     if (isSameGuest(type, reference, saved.value)) own.add(volume.volume)

@@ -9,9 +9,15 @@ import type {Receipt} from '../../catalog/records.js'
 import {taskOptions} from '../../hypervisors/proxmox/tasks.js'
 import {findVolume, type StorageContext} from './volumes.js'
 
-/** Proxmox Backup Server is younger, so no backup has this time. */
+/**
+ * The date of the nonexistent snapshot that the probe tries to delete. It predates Proxmox Backup Server, so no real
+ * backup has it.
+ */
 const PROBE_TIME = '2000-01-01T00:00:00Z'
-/** A wrong password also gives `permission check failed`, but names no privileges. */
+/**
+ * Matches a refusal for lack of privileges. A wrong password also gives `permission check failed`, but names no
+ * privileges.
+ */
 const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\|Datastore\.Prune/
 const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
@@ -29,7 +35,8 @@ export function probeStorage(context: StorageContext, stored: Receipt): Async<Pr
     const probe = stored.id.replace(/[^/]+$/, PROBE_TIME)
     const volume = yield* findVolume(context, stored.id)
     if (volume === undefined) return fail('not-found', `${stored.id} is gone`)
-    if ((yield* findVolume(context, probe)) !== undefined) return fail('conflict', `the probe ${probe} is a backup`)
+    if ((yield* findVolume(context, probe)) !== undefined)
+      return fail('conflict', `cannot test deletion: ${probe} is a real backup`)
 
     const upid = yield* pve.repository(BackupRepository).delete(volume.node, volume.storage, probe)
     const task =

@@ -36,13 +36,13 @@ interface Compressor {
   readonly compression?: Compression
 }
 
-/** By file extension. No destination can store lzo, so such an archive is only available decompressed. */
+/** Compressors by file extension. No destination can store lzo, so an lzo archive is only offered decompressed. */
 const COMPRESSED = dictionary<Compressor>({
   gz: {program: 'gzip', compression: 'gzip'},
   lzo: {program: 'lzop'},
   zst: {program: 'zstd', compression: 'zstd'},
 })
-/** The notes become a restic tag, which has to fit into a command line. */
+/** Limit for the notes of a backup. They become a restic tag, which has to fit on a command line. */
 const MAX_NOTES_LENGTH = 16_384
 
 /** A stored backup that is being read. */
@@ -52,7 +52,10 @@ interface Reading {
   readonly onDamage: (damage: Damage) => void
 }
 
-/** Lists a backup again. The API cannot read archives, so only a `full` check of a receipt with a checksum reads the data. */
+/**
+ * Verifies a backup by listing it again. The API cannot read archives, so the data is read only by a `full` check of a
+ * receipt with a checksum. Damage is a result, not a failure. Fails like `findVolume` and `checksumOfVolume`.
+ */
 export function verifyBackup(context: StorageContext, receipt: Receipt, depth: 'full' | 'routine'): Async<ReadResult> {
   return safeTry(async function* () {
     const volume = yield* findVolume(context, receipt.id)
@@ -68,7 +71,10 @@ export function verifyBackup(context: StorageContext, receipt: Receipt, depth: '
   })
 }
 
-/** Opens a backup. The forms `stream` and `archive` need SSH, and a backup server offers neither. */
+/**
+ * Opens a backup. The forms `stream` and `archive` need SSH, and a backup server offers neither. Fails with
+ * `check-failed` if the listing contradicts the receipt, and like `findVolume`.
+ */
 export function openBackup(context: StorageContext, receipt: Receipt, onDamage: Reading['onDamage']): Async<Payload> {
   const reading = {context, receipt, onDamage}
   return intactVolume(reading).map((volume) => ({
@@ -82,13 +88,16 @@ export function openBackup(context: StorageContext, receipt: Receipt, onDamage: 
       context.pve
         .service(BackupChangeService)
         .show(volume)
-        // Listings contain the first line of the notes, which is better than no copy.
+        // If the full notes cannot be read, use their first line from the listing instead of failing the copy.
         .orElse(() => okAsync(volume))
         .map(({notes}) => ({volume: nameOf(receipt.id), ...defined({notes: notes?.slice(0, MAX_NOTES_LENGTH)})})),
   }))
 }
 
-/** A backup server stores chunks instead of archives, so its guests can only be backed up again to another storage. */
+/**
+ * Fails with `not-supported` if a backup on Proxmox Backup Server would have to be copied as an archive. That server
+ * stores chunks, so its guests can only be backed up again to another storage.
+ */
 export function checkCopyable(
   context: StorageContext,
   accepted: readonly PayloadForm[],
@@ -108,7 +117,10 @@ export function checkCopyable(
   })
 }
 
-/** Lists the files in the archive of a container, which means reading all of it. */
+/**
+ * Lists the files in the archive of a container, which means reading all of it. Fails with `not-supported` for disk
+ * images and for backups on Proxmox Backup Server, or with the failure of the read.
+ */
 export function listFiles(context: StorageContext, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   if (isOnBackupServer(receipt.id)) {
     return failAsync('not-supported', `${receipt.id} is on a Proxmox Backup Server, which keeps no archives`, {
@@ -233,7 +245,7 @@ function reportDamage({onDamage}: Reading, damage: Damage): ReadFailure {
 }
 
 function missing({id}: Receipt): Damage {
-  return {message: `backup ${id} does not exist any more`}
+  return {message: `backup ${id} no longer exists`}
 }
 
 function wrongSize({id, sizeBytes}: Receipt, actualBytes: number): Damage {

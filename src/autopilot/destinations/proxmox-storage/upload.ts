@@ -28,7 +28,7 @@ import {
   type StorageContext,
 } from './volumes.js'
 
-/** vzdump is started again if the attempt only joined someone else's running backup of the guest. */
+/** Maximum vzdump attempts. An attempt is repeated if it only waited for someone else's running backup of the guest. */
 const MAX_ATTEMPTS = 3
 const COMPRESSION = {zstd: 'zstd', gzip: 'gzip', lz4: 'lzo', none: '0'} as const
 
@@ -73,7 +73,10 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
   }
 }
 
-/** A copy is made from the running guest, which must therefore still be the guest in the original backup. */
+/**
+ * Fails unless the guest is still the one in the original backup, because a copy on a storage is a new backup of the
+ * live guest.
+ */
 function checkOriginal({pve, service}: StorageContext, guest: Guest, original: string): Async<void> {
   if (parseBackupVolume(original)?.vmid === guest.vmid) return checkNotReplaced(pve, service, guest, original)
   return failAsync('conflict', `cannot copy ${original}: it is not a backup of ${guestLabel(guest)}`, {
@@ -104,7 +107,7 @@ function dumpOnce(context: StorageContext, dump: Dump): Async<{volume: MarkedVol
       if (volume !== undefined) return ok({volume, warnings: attempts === 0 ? laterWarnings : warnings})
       if (attempts === MAX_ATTEMPTS) {
         return fail('task-failed', `storage ${storage} has no new backup of ${guestLabel(guest)}`, {
-          hint: `For the tasks: homelab proxmox task list --guest ${guest.vmid}`,
+          hint: `To list the tasks of the guest: homelab proxmox task list --guest ${guest.vmid}`,
           details: {vmid: guest.vmid, storage},
         })
       }
@@ -122,12 +125,12 @@ async function requestOf({destination, reads, service}: StorageContext, {run, st
     mode: 'snapshot',
     compress: COMPRESSION[destination.backup.compression],
     'notes-template': destination.isPrimary ? notes : `${notes} copy on ${storage}`,
-    // The autopilot prunes after it has checked the new backup, so the server must not do that first.
+    // Turn off the server's pruning. The autopilot prunes only after it has checked the new backup.
     ...((await reads.mayKeepAll(storage)) && {remove: false}),
   }
 }
 
-/** Waits because a running backup may belong to this run. Returns the warnings of these tasks. */
+/** Waits for running backups of the guest, because one may belong to this run. Returns the warnings of those tasks. */
 function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump): Async<string[]> {
   return safeTry(async function* () {
     const tasks = yield* pve.repository(TaskRepository).list(guest.node, {type: 'vzdump', vmid: guest.vmid})
@@ -142,7 +145,7 @@ function waitForRunningBackups({pve}: StorageContext, {guest, waitOptions}: Dump
 }
 
 /**
- * Hashes a new archive that will be copied to a folder or repository. That copy gets our signature, so it must not be made from
+ * Hashes a new archive that will be copied to a folder or repository. The copy gets signed, so it must not be made from
  * a file that someone has swapped in the meantime. Returns undefined without SSH access, which backups do not require.
  */
 async function checksumForCopies(context: StorageContext, volume: MarkedVolume): Promise<string | undefined> {

@@ -50,7 +50,10 @@ export function isProxmoxStorage({destination: {backup, isPrimary}, service}: Ta
   return isInCluster(service) && (isPrimary === true || backup.storage !== undefined || backup.server !== undefined)
 }
 
-/** Returns the storage of a target. The `storage` of a service applies only to its primary destination. */
+/**
+ * Returns the storage of a target. The `storage` of a service applies only to its primary destination. Fails like
+ * `backupStorage`.
+ */
 export function storageOf(
   {destination, reads, service}: Pick<StorageContext, 'destination' | 'reads' | 'service'>,
   guest: Guest | undefined,
@@ -74,7 +77,10 @@ export function markedVolumes(context: StorageContext, volumes: readonly Backup[
   })
 }
 
-/** Returns undefined only if the volume is certainly gone, and fails with `unreachable` if it may be on an offline node. */
+/**
+ * Looks up a volume. Returns undefined only if it is certainly gone, and fails with `unreachable` if it may be on an
+ * offline node.
+ */
 export function findVolume({pve}: StorageContext, id: string): Async<Backup | undefined> {
   const {storage, vmid} = parseBackupVolume(id) ?? {}
   return safeTry(async function* () {
@@ -122,10 +128,11 @@ export async function listedOf(context: StorageContext, volume: MarkedVolume): P
 }
 
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
-  // Storage definitions cannot reveal that two mounts lead to one share, but the file has the same name and notes in both.
-  // A second vzdump has other notes, because those of a copy name its storage.
+  // Identify a backup by its file name and notes, which are the same if two storages mount one share. A second vzdump
+  // has different notes, because the notes of a copy name its storage.
   if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
-  // A sync job keeps the name and the notes, so the datastore is the only difference.
+  // A sync job preserves the name and notes of a backup, so only the datastore distinguishes the copy from the
+  // original.
   const options = (await reads.definition(storage))?.options
   if (options === undefined) return volume
   return [options['server'], options['port'], options['datastore'], options['namespace'], nameOf(volume)].join(' ')

@@ -8,14 +8,15 @@ import {checkRemote} from './read-back/remote.js'
 import {credited, isSelected, nextRead, type Selection} from './read-back/slices.js'
 import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checked} from './repair.js'
 
-/** How much a listing reads while a person is waiting: about two minutes on a hard disk. */
+/** The most data that a listing verifies while the user waits: about two minutes of reading on a hard disk. */
 const MAX_LISTING_BYTES = 2e10
 
-/** Why the changed files of a local repository are read. */
+/** The event that triggers reading the changed files of a local repository. */
 type Occasion = 'listing' | 'pruned' | 'routine'
 
 /**
- * Checks the structure once a day, and reads the slices that the budget allows. A damaged repository is checked on every call.
+ * Checks the structure of a repository once a day, and reads as many slices of its data as the budget allows. A damaged
+ * repository is checked on every call. Fails like `check`.
  * @param today in days since 1970
  */
 export function checkSlices(checked: Checked, today: number): Async<void> {
@@ -47,7 +48,7 @@ function shareOf(checked: Checked): Async<number> {
   return storedBytes(checked).map((bytes) => dailyShare(readBack, bytes))
 }
 
-/** Runs `restic check`, and repairs the damage that it finds. */
+/** Runs `restic check`, and repairs the damage that it finds. Fails like `runCheck` and `repair`. */
 export function check(checked: Checked, data: Selection, isUrgent = false): Async<void> {
   const {memory, repository} = checked
   const {folder} = repository
@@ -73,7 +74,10 @@ export function check(checked: Checked, data: Selection, isUrgent = false): Asyn
   })
 }
 
-/** Reads the files of a local repository whose ctime has changed, and returns the damaged ones. The first scan reads nothing. */
+/**
+ * Reads the files of a local repository whose ctime has changed, and returns the damaged ones. The first scan reads
+ * nothing. Fails with `task-failed` after a filesystem error, and like `repair`.
+ */
 export function readChanged(checked: Checked, occasion: Occasion): Async<readonly StoredFile[]> {
   const {memory, repository} = checked
   const {folder} = repository
@@ -91,14 +95,15 @@ export function readChanged(checked: Checked, occasion: Occasion): Async<readonl
     const changed = files.filter(({changedAt}) => readsAll || changedAt > readUntil)
     const bytes = changed.reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
     if (isListing && bytes > MAX_LISTING_BYTES) {
-      checked.unread = `${formatSize(bytes)} in ${repository.name} were changed; the next backup reads them`
+      checked.unread = `${formatSize(bytes)} in ${repository.name} have changed and will be verified by the next backup`
       return ok([])
     }
 
     // Snapshot files are not counted, because every backup replaces one.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
-    // A file that was overwritten is no longer among the old ones, but it is not gone.
+    // Count overwritten files as still present. Their new ctime removes them from the old files, but they were not
+    // deleted.
     const accounted = packsAndIndexes.filter((file) => file.changedAt <= readUntil || damaged.includes(file)).length
     const areFilesGone = occasion !== 'pruned' && accounted < fileCount
     yield* repository.checkMarker()
@@ -108,7 +113,8 @@ export function readChanged(checked: Checked, occasion: Occasion): Async<readonl
     else if (mayBeRestored) yield* repair(checked, folder, [])
 
     const newest = files.reduce((latest, {changedAt}) => Math.max(latest, Math.ceil(changedAt)), 0)
-    // A repair removes files. Counting them would start another check at the next scan.
+    // Count the files again after a repair, which removes some. The old count would trigger another check at the next
+    // scan.
     const remaining = (yield* folder.scan()).filter((file) => file.kind !== 'snapshots' && file.changedAt <= newest)
     memory.lastScan = {readUntil: newest, fileCount: remaining.length}
     checked.unread = undefined
@@ -116,7 +122,11 @@ export function readChanged(checked: Checked, occasion: Occasion): Async<readonl
   })
 }
 
-/** @param mayDefer leave damaged packs in place until the next backup or check, so that a restore can salvage their intact files */
+/**
+ * Records and repairs damaged files in a local repository.
+ * @param mayDefer leave damaged packs in place until the next backup or check, so that a restore can salvage their
+ * intact files
+ */
 function handleDamaged(
   checked: Checked,
   folder: RepositoryFolder,
@@ -125,7 +135,7 @@ function handleDamaged(
 ): Async<void> {
   return safeTry(async function* () {
     const {memory, repository} = checked
-    // Recorded first, so that an interrupted repair is repeated.
+    // Record the damage before repairing it, so that an interrupted repair is retried.
     memory.recordDamage(`checksum mismatch in ${counted(damaged.length, 'file')}`)
     const affected = mayDefer ? yield* snapshotsUsing(repository, damaged) : []
     if (affected.length > 0) {

@@ -12,13 +12,14 @@ import type {Writing} from './write.js'
 
 export interface Copy {
   readonly record: SnapshotRecord
-  /** True if restic found the snapshot there and copied nothing. */
+  /** True if the destination already had the snapshot, so that restic copied nothing. */
   readonly wasPresent: boolean
 }
 
 /**
- * Copies a snapshot with `restic copy`, which keeps its signature, and returns the copy. Returns undefined if the payload is not a
- * snapshot, or if one process cannot log in to both repositories.
+ * Copies a snapshot with `restic copy`, which keeps its signature, and returns the copy. Returns undefined if the
+ * payload is not a snapshot, or if one process cannot log in to both repositories. Fails with `config-invalid` if both
+ * are the same repository, with `task-failed` if no copy appears, and like `Restic.run`.
  */
 export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Async<Copy | undefined> {
   return safeTry(async function* () {
@@ -31,14 +32,15 @@ export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Asy
     const existing = yield* repository.recentSnapshots()
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} is the repository of the original, so it cannot have a copy`)
-    // restic skips the copy if a similar snapshot exists, even one that has lost its data or was planted. An append-only server
-    // refuses to remove it, and the checks below then decide.
+    // Remove similar snapshots first: restic would skip the copy because of them, even if they are damaged or planted.
+    // An append-only server refuses the removal, so the copy is verified afterwards.
     const similar = existing.filter((other) => isSimilar(other, original))
     await repository.forget(similar.map(({id}) => id))
 
     const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
-      // restic does not say which repository is damaged. Reading the original finds out, and records the damage.
+      // restic does not say which of the two repositories is damaged. Read the original to find out, which also records
+      // any damage.
       const {message} = copied.error
       if (stream !== undefined && (UNREADABLE.test(message) || GONE.test(message))) yield* stream.read(drain)
       return err(copied.error)
@@ -51,15 +53,15 @@ export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Asy
   })
 }
 
-/** True for every snapshot that restic could mistake for the copy. Its comparison accepts a subset of the tags. */
+/** True if restic could mistake a snapshot for the copy. restic's comparison also accepts a subset of the tags. */
 function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRecord): boolean {
   const hasOnlyKnownTags = tags.every((tag) => original.tags?.includes(tag))
   return tree === original.tree && Date.parse(time) === Date.parse(original.time) && hasOnlyKnownTags
 }
 
 /**
- * Returns the variables that add a source repository. One process has one environment, so this returns undefined if the logins
- * disagree about a variable, or if one server would receive the login of the other.
+ * Returns the environment variables that add a source repository to a restic command. Returns undefined if the two
+ * logins need different values for one variable, or if one server would receive the login of the other.
  */
 export function sourceVariables(source: Login, destination: Login): Login | undefined {
   const {RESTIC_PASSWORD: password = '', RESTIC_REPOSITORY: address = '', ...others} = source

@@ -34,8 +34,8 @@ import {
 import {beginUpload} from './upload.js'
 
 /**
- * A restic repository, which stores equal data only once. restic reads local files itself, and other files from a mirror.
- * Everything else is stored as one archive per snapshot.
+ * The destination driver for restic, which deduplicates data. restic reads local files directly, and other files from a
+ * local mirror. Any other data is stored as one archive per snapshot.
  */
 export const resticRepository: DestinationKind = {
   matches: ({destination}) => repositoryAddress(destination.backup) !== undefined,
@@ -93,7 +93,10 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
     })
   }
 
-  /** @param listing `recent` saves a process, but may not notice that the snapshot was deleted */
+  /**
+   * Finds the snapshot of a receipt.
+   * @param listing `recent` saves a restic process, but may not notice that the snapshot was deleted
+   */
   function lookUp(receipt: Receipt, listing: 'fresh' | 'recent'): Async<Lookup> {
     const {id} = receipt
     return safeTry(async function* () {
@@ -153,7 +156,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
 
   function reclaim(): Async<void> {
     return find().andThen((opened) => {
-      // A damaged index may have lost packs that are still needed.
+      // Do not prune a damaged repository: its index may be missing packs that are still needed.
       if (opened === undefined || opened.integrity.damageOf()('') !== undefined) return ok()
       return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks())
     })
@@ -187,10 +190,13 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
 }
 
 function tampered(id: string): Damage {
-  return {message: `the description of ${id} has changed since it was written`}
+  return {message: `the metadata of ${id} has changed since it was written`}
 }
 
-/** Anyone with the password can clone a signed snapshot under new IDs. Retention would count each clone as a backup. */
+/**
+ * Drops clones of signed snapshots. Anyone with the password can clone one under a new ID, and retention would count
+ * each clone as a backup.
+ */
 function withoutDuplicates(snapshots: readonly SnapshotRecord[], known: readonly Receipt[]): SnapshotRecord[] {
   const knownIds = new Set(known.map(({id}) => id))
   const unique = new Map<string, SnapshotRecord>()

@@ -31,7 +31,9 @@ const changeSchema = z.object({path: z.string(), modifier: z.string()})
 
 const verboseSchema = z.object({action: z.string(), item: z.string()})
 
-/** Each write to a compressor is a round trip to another thread. */
+/**
+ * Entries are compressed in batches of this size, because each write to a compressor is a round trip to another thread.
+ */
 const BATCH_SIZE = 1000
 
 /** The restic types that have another name in tar. */
@@ -42,8 +44,9 @@ const TAR_TYPES = new Map([
 ])
 
 /**
- * Lists a snapshot, and returns the snapshot itself, which restic prints first. The directories above the snapshot's own paths are
- * included. With `paths`, restic reads only the directories that it needs, and omits those above `paths`.
+ * Lists a snapshot, and returns the snapshot itself, which restic prints first. The directories above the snapshot's
+ * own paths are included. With `paths`, restic reads only the directories that it needs, and omits those above `paths`.
+ * Fails like `Restic.run`.
  */
 export function listNodes(
   restic: Restic,
@@ -106,7 +109,7 @@ export function unchangedSubtrees(
   return subtrees
 }
 
-/** Returns the files whose contents differ between two snapshots. */
+/** Returns the files whose contents differ between two snapshots. Fails like `Restic.run`. */
 export function modifiedFiles(restic: Restic, earlier: string, later: string): Async<ReadonlySet<string>> {
   const modified = new Set<string>()
   const onLine = (line: string): void => {
@@ -131,7 +134,7 @@ export class PackedEntries {
     this.files += Number(entry.type === 'file')
     this.bytes += entry.sizeBytes ?? 0
     if (this.#last.push(entry) < BATCH_SIZE) return
-    // zlib returns a slice of a larger buffer.
+    // Copy the result, because zlib returns a slice that would keep a larger buffer alive.
     this.#blocks.push(Buffer.from(deflateRawSync(JSON.stringify(this.#last), {level: 1})))
     this.#last = []
   }
@@ -142,7 +145,7 @@ export class PackedEntries {
   }
 }
 
-/** Answers a query from a list. Fails with `task-failed` if it cannot be read. */
+/** Returns the entries of a file list that match a query. Fails with `task-failed` if the list cannot be read. */
 export function collectFiles(entries: Entries, query?: FileQuery): Async<readonly FileEntry[]> {
   return tryFiles('read the list of files', async () => {
     const {add, files} = collector(query)
@@ -164,7 +167,7 @@ export class FileListCache {
     this.#folder = cacheFolder && path.join(cacheFolder, 'restic-files', encodeURIComponent(service))
   }
 
-  /** Returns undefined if the list is not cached, or if the cache is unreadable. */
+  /** Reads a cached file list. Returns undefined if the list is not cached, or if the cache is unreadable. */
   async read(id: string, query?: FileQuery): Promise<FileEntry[] | undefined> {
     if (this.#folder === undefined) return undefined
     const file = path.join(this.#folder, `${id}.gz`)
@@ -180,8 +183,8 @@ export class FileListCache {
   }
 
   /**
-   * Adds a list, and removes those that nobody has read since this object was created. Ignores errors, because a list can be read
-   * from the repository instead.
+   * Caches a file list, and removes the lists that have not been read since this object was created. Ignores errors,
+   * because a list can also be read from the repository.
    */
   async write(id: string, entries: Entries): Promise<void> {
     if (this.#folder === undefined) return

@@ -10,11 +10,17 @@ import {exactly} from '../../programs/tar.js'
 import {parseJson} from './messages.js'
 import type {Restic} from './restic.js'
 
-/** How many files one restic command names. */
+/** Maximum number of file names in one restic command. */
 const MAX_NAMES = 2000
-/** Replaces the bytes of a file name that are not UTF-8. Programs print different numbers of them. */
+/**
+ * Matches the replacement characters for invalid UTF-8 in a file name. Different programs print different numbers of
+ * them.
+ */
 const INVALID = /\uFFFD+/g
-/** Starts each file in the output of `restic find`. In a JSON string, the quotes would be escaped. */
+/**
+ * The text that starts each file in the output of `restic find`. It cannot occur inside a JSON string, where the quotes
+ * would be escaped.
+ */
 const NODE_START = '{"path":'
 
 const TYPES = new Map<string, TarEntry['type']>([
@@ -57,7 +63,7 @@ interface Commands {
   dump(sink: Sink, format?: 'zip'): Async<void>
 }
 
-/** Restores files and directories with their full paths below a folder. */
+/** Restores files and directories with their full paths below a folder. Fails like `Restic.run`. */
 export function extractFiles(restic: Restic, id: string, folder: string, paths: readonly string[]): Async<void> {
   return safeTry(async function* () {
     const restore = ['restore', id, '--target', folder, ...((await restic.isAtLeast(15)) ? ['--sparse'] : [])]
@@ -71,12 +77,13 @@ export function extractFiles(restic: Restic, id: string, folder: string, paths: 
 }
 
 /**
- * Reports the files at and below a path. `restic dump` has their contents and their exact names, and `restic find` has everything
- * else. Both walk a snapshot in the same order.
+ * Reports the files at and below a path. `restic dump` has their contents and their exact names, and `restic find` has
+ * everything else. Both walk a snapshot in the same order. Fails with the failure of `commands`, or like `sinkFailure`
+ * if the output is malformed or the callback throws.
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): Async<void> {
   return safeTry(async function* () {
-    // Compressed, because the list of 400,000 files has 130 MB.
+    // Keep the output compressed, because the list of 400,000 files takes 130 MB.
     const found: Buffer[] = []
     yield* commands.find(path === '/' ? '*' : exactly(path), async (bytes) => {
       for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
@@ -107,7 +114,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
 
     if (path === '/' || first?.type === 'directory') {
       const merged = await commands.dump(merge)
-      // The names of some extended attributes do not fit into a tar archive. A zip archive has none, but verifies the same data.
+      // Fall back to zip if tar cannot encode the name of an extended attribute. A zip archive has no attributes, but
+      // verifies the same data.
       yield* merged.isErr() && merged.error.message.includes('cannot encode header')
         ? commands.dump(drain, 'zip')
         : merged
@@ -142,7 +150,7 @@ function* nodesIn(blocks: readonly Buffer[]): Generator<SnapshotEntry, undefined
   }
 }
 
-/** Returns undefined for a socket, which restic does not restore. */
+/** Parses one file from the output of `restic find`. Returns undefined for a socket, which restic does not restore. */
 function entryOf(json: string): SnapshotEntry | undefined {
   const node = parseJson(toText(json), nodeSchema)
   if (node === undefined) throw new Error('restic printed an invalid list of files')

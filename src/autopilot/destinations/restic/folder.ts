@@ -10,11 +10,11 @@ import type {BackupSettings} from '../../settings/settings.js'
 import {freeBytes} from '../../state/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 
-/** restic ignores this folder. It receives damaged files, and the list of snapshots that have lost data. */
+/** The subfolder for damaged files and for the list of snapshots that have lost data. restic ignores it. */
 const DAMAGED = 'damaged'
 const DAMAGED_SNAPSHOTS = 'backups.json'
 const MAX_LIST_BYTES = 2 ** 24
-/** restic ignores this file, too. */
+/** The file that reserves disk space for a prune. restic ignores it. */
 const RESERVE = 'homelab.reserve'
 const LOCKS_BYTES = 2 ** 16
 
@@ -25,20 +25,23 @@ export interface StoredFile {
 }
 
 export interface ScannedFile extends StoredFile {
-  /** The ctime in ms, by the clock of the file's disk. Programs cannot set it. */
+  /** The ctime in ms, by the clock of the file's filesystem. Unlike the modification time, programs cannot set it. */
   readonly changedAt: number
   readonly sizeBytes: number
 }
 
 /** Direct access to a repository on this machine. Filesystem errors fail with `task-failed`. */
 export class RepositoryFolder {
-  /** @param root the folder with the marker */
+  /**
+   * Use `RepositoryFolder.of` to create an instance.
+   * @param root the folder with the marker file
+   */
   private constructor(
     readonly root: string,
     private readonly subfolders: readonly string[],
   ) {}
 
-  /** Returns undefined for a remote repository. */
+  /** Returns the folder of a local repository, or undefined for a remote repository. */
   static of({repository, root}: BackupSettings): RepositoryFolder | undefined {
     if (repository !== undefined) return path.isAbsolute(repository) ? new RepositoryFolder(repository, []) : undefined
     return root === undefined ? undefined : new RepositoryFolder(root, ['restic'])
@@ -78,15 +81,16 @@ export class RepositoryFolder {
   }
 
   /**
-   * Keeps a file that takes the space for a prune. restic can delete nothing on a full disk, because it first writes a lock and a
-   * new index. Errors are ignored, since a backup may still fit.
+   * Reserves disk space for a prune in a filler file. restic cannot delete anything on a full disk, because it first
+   * writes a lock and a new index. Errors are ignored, since a backup may still fit.
    */
   keepReserve(): void {
     this.#attempt('write to', () => {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
-        // Random text takes its space on a compressing filesystem, too. Twice the size lasts while the index grows.
+        // Use random data, which takes space even on a compressing filesystem. Reserve twice the size, to allow for a
+        // growing index.
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
       })
     })
@@ -123,12 +127,14 @@ export class RepositoryFolder {
     return ResultAsync.fromPromise(findAll(), (error) => this.#failure('read', error))
   }
 
-  /** Makes restic read these files from the medium. Errors are left for restic to report. */
+  /**
+   * Evicts files from the page cache, so that restic reads them from the disk. Errors are left for restic to report.
+   */
   async dropCache(files: readonly StoredFile[]): Promise<void> {
     for (const file of files) await this.#withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
   }
 
-  /** Moves files out of restic's reach. Later backups would otherwise reuse their damaged data. */
+  /** Moves damaged files out of the repository, so that later backups do not reuse their data. */
   setAside(files: readonly StoredFile[]): Result<void, Failure> {
     return this.#attempt('repair', () =>
       this.creating([DAMAGED], (damaged) => {

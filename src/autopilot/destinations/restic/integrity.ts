@@ -31,12 +31,15 @@ export class Integrity {
     this.#checked = checked
   }
 
-  /** A local repository has the list itself, so that it survives the loss of the state database. */
+  /**
+   * The store for the list of damaged snapshots. A local repository keeps the list in its own folder, where it survives
+   * the loss of the state database.
+   */
   get #ledger(): Pick<CheckMemory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
     return this.#checked.repository.folder ?? this.#checked.memory
   }
 
-  /** Grows whenever any process records damage. */
+  /** A counter that increases whenever any process records damage in this repository. */
   get damageCount(): number {
     return this.#checked.memory.damageCount
   }
@@ -61,11 +64,12 @@ export class Integrity {
   recordUnreadable(id: string, cause: string): void {
     const {memory, repository} = this.#checked
     const damaged = this.#ledger.damagedSnapshots()
-    // Searching a remote repository means downloading it, which known damage does not justify again.
+    // Finding the damage in a remote repository means downloading all of it. Skip that if known damage already explains
+    // the failure.
     const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // On a read-only disk this fails, and all snapshots stay suspect.
+    // On a read-only disk, the list of damaged snapshots cannot be written, so all snapshots stay suspect.
     this.#ledger.setDamagedSnapshots([...damaged, id])
   }
 
@@ -124,7 +128,8 @@ export class Integrity {
         if (found === 'deleted') return ok(deleted(id))
         const damaged = ledger.damagedSnapshots()
         if (found === 'complete') {
-          // Before the repair, the index still lists the data in damaged packs.
+          // Clear a snapshot's damage only after the repair. Until then, the index still lists the data in damaged
+          // packs.
           if (memory.damage === 'no' && damaged.delete(id)) ledger.setDamagedSnapshots(damaged)
           return ok(undefined)
         }
@@ -179,7 +184,8 @@ export class Integrity {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // Known damage would fail this check too. `requireIntact` reports it without discarding the snapshot.
+    // Skip this check if there is known damage, which would fail it. `requireIntact` reports that damage without
+    // discarding the snapshot.
     const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
@@ -215,7 +221,7 @@ export class Integrity {
     return read.andThen(() => this.#run(() => readChanged(checked, 'routine')))
   }
 
-  /** If the repair fails, as on a read-only disk, the recorded damage is the result. */
+  /** Runs a check. If the repair fails, as on a read-only disk, the recorded damage counts as the result. */
   #run(work: () => Async<unknown>): Async<void> {
     const {memory, repository} = this.#checked
     return this.#queue
@@ -230,12 +236,12 @@ export class Integrity {
 }
 
 export function deleted(id: string): Damage {
-  return {message: `backup ${id} does not exist any more`}
+  return {message: `backup ${id} no longer exists`}
 }
 
 function damagedWrite(repository: string): Failure {
-  return failure('check-failed', `what was written to ${repository} is damaged`, {
-    hint: 'Its disk may be failing. The next backup stores the data again',
+  return failure('check-failed', `the data just written to ${repository} is damaged`, {
+    hint: 'The disk may be failing. The next backup stores the data again',
   })
 }
 
@@ -248,7 +254,7 @@ function unrepaired(checked: Checked): Failure {
 }
 
 function lostData(id: string): Damage {
-  return {message: `backup ${shortId(id)} lacks data that was damaged`}
+  return {message: `backup ${shortId(id)} is incomplete, because some of its data was damaged`}
 }
 
 function damageMessage({memory, repository}: Checked): string {

@@ -22,10 +22,16 @@ const PASSWORD_INSIDE = 'homelab.password'
  */
 const REMOTE_PACK_MIB = 64
 const DEFAULT_PACK_MIB = 16
-/** restic holds one pack in memory for each connection to S3, and opens five by default. */
+/**
+ * Limits restic's connections to S3 to save memory. restic holds one pack in memory per connection, and opens five by
+ * default.
+ */
 export const FEW_CONNECTIONS = ['-o', 's3.connections=2']
 
-/** The environment variables that open a repository. The address is one of them, because any user can read arguments. */
+/**
+ * The environment variables that open a repository. They include the address, because any local user can read
+ * command-line arguments.
+ */
 export type Login = Readonly<Record<string, string>>
 
 /**
@@ -64,7 +70,8 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
 }
 
 /**
- * Selects the variables of the shell that a repository needs. The shell may also have logins that are not for backups.
+ * Selects only the environment variables that a repository needs, because the shell may also hold unrelated
+ * credentials.
  * @param programs asked for the path of rclone's config file, unless a variable names it
  */
 export async function variablesFromShell(repository: string, shell: Login, programs: Programs): Promise<Login> {
@@ -74,7 +81,9 @@ export async function variablesFromShell(repository: string, shell: Login, progr
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !isStorageLogin(name) || remotes.needs(name)))
 }
 
-/** Returns the usual size of the packs that a command reads, in bytes. A copy reads those of its source. */
+/**
+ * Returns the typical size in bytes of the packs that a command reads. A copy reads the packs of its source repository.
+ */
 export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: size}: Login): number {
   const isFromLocal = source !== undefined && path.isAbsolute(source)
   return ((isFromLocal ? undefined : Number(size)) || DEFAULT_PACK_MIB) * 2 ** 20
@@ -100,7 +109,7 @@ function generatedPassword(folder: RepositoryFolder, address: string, hasReposit
 
     if (hasRepository) {
       return fail('config-invalid', `the password of ${address} is missing: ${passwordFile(address)}`, {
-        hint: 'Copy it from where the repository was before, or set repository_password_file',
+        hint: 'Copy the password file from the previous location of the repository, or set repository_password_file',
       })
     }
 
@@ -131,14 +140,17 @@ function copyInside(folder: RepositoryFolder, password: string): void {
   }
 }
 
-/** A file next to a mount point is on another disk, so it would not survive together with the repository. */
+/** True if a folder is a mount point. A password file next to it would be on another disk than the repository. */
 function isMountPoint(folder: string): boolean {
   const device = (name: string): number | undefined => (fs.existsSync(name) ? fs.statSync(name).dev : undefined)
   const own = device(folder)
   return own !== undefined && own !== device(path.dirname(folder))
 }
 
-/** Adds the settings that a repository gets unless the user has set them. They are not needed to open it. */
+/**
+ * Adds default tuning settings to a repository's login, unless the user has set them. They are not needed to open the
+ * repository.
+ */
 export function withDefaults(login: Login, address: string): Login {
   return path.isAbsolute(address) ? login : {RESTIC_PACK_SIZE: String(REMOTE_PACK_MIB), ...login}
 }

@@ -9,17 +9,22 @@ const PACK_DIGITS = 12
 const idsSchema = z.array(z.string())
 const damagedPacksSchema = z.array(z.object({id: z.string(), isForged: z.optional(z.literal(true))}))
 
-/** A forged pack has the right checksum, but other data than the index claims. */
+/**
+ * A damaged pack in a remote repository. A forged pack has the right checksum, but its data does not match the index.
+ */
 export type DamagedPack = z.infer<typeof damagedPacksSchema>[number]
 
 type Store = Pick<AutopilotState, 'lastTime' | 'rootId' | 'setLastTime' | 'setRootId'>
 
-/** Returns the key under which the state database has facts about a repository. The address may contain a password. */
+/**
+ * Returns the key for a repository's records in the state database. The address is hashed, because it may contain a
+ * password.
+ */
 export function stateKey(address: string): string {
   return `restic ${createHash('sha256').update(address).digest('hex')}`
 }
 
-/** What earlier checks found out about a repository. */
+/** The stored results of earlier checks of a repository. */
 export class CheckMemory {
   constructor(
     private readonly state: Store,
@@ -44,7 +49,10 @@ export class CheckMemory {
     return this.state.rootId(`${this.key} cause`) ?? 'a check found errors'
   }
 
-  /** How often damage was recorded. It tells an upload about damage that another one has repaired in the meantime. */
+  /**
+   * How many times damage was recorded. An upload compares this counter to notice damage that another upload has
+   * repaired in the meantime.
+   */
   get damageCount(): number {
     return this.#read('damage count', z.int()) ?? 0
   }
@@ -57,7 +65,9 @@ export class CheckMemory {
     this.state.setRootId(`${this.key} cause`, cause)
   }
 
-  /** Records damage in a remote repository that needs no complete read, unless earlier damage does. */
+  /**
+   * Records specific damaged packs in a remote repository. This requires no complete read, unless earlier damage does.
+   */
   recordDamagedPacks(cause: string, packs: readonly DamagedPack[]): void {
     const isLocated = this.damagedPacks !== undefined
     this.recordDamage(cause)
@@ -91,7 +101,10 @@ export class CheckMemory {
     return this.#read('packs', idsSchema)?.length ?? 0
   }
 
-  /** Returns the packs that were not read back yet. Packs from before the first listing are left to the slices. */
+  /**
+   * Returns the packs that have not been verified since their upload. Packs from before the first listing are left to
+   * the daily slices.
+   */
   unreadPacks(ids: readonly string[]): string[] {
     const read = this.#read('packs', idsSchema)
     const known = new Set(read)
@@ -102,7 +115,7 @@ export class CheckMemory {
     this.#write('packs', ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
   }
 
-  /** Forgets what was known about another repository at the same address. */
+  /** Clears all records, because the address now has a different repository. */
   reset(): void {
     this.damage = 'no'
     for (const name of ['damaged snapshots', 'packs', 'rotation']) this.#write(name, null)

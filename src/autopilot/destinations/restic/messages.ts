@@ -1,6 +1,9 @@
 import type * as z from 'zod/mini'
 
-/** The storage answers, but has no repository. A wrong login or a broken connection prints something else. */
+/**
+ * Matches restic's error for a reachable storage without a repository. A wrong login or a broken connection prints
+ * something else.
+ */
 export const NO_REPOSITORY =
   /repository does not exist|unable to open config.*(?:404|does(?: not|n't) exist|no such file|not ?found)/is
 
@@ -8,29 +11,37 @@ export const NO_REPOSITORY =
 export const NO_CONNECTION =
   /dial (?:tcp|udp)|connection (?:refused|reset|timed out)|no route to host|network is unreachable|i\/o timeout|could not resolve hostname/i
 
-/** OpenSSH could not log in without asking. */
+/** Matches OpenSSH's errors for a login that would need a prompt. */
 export const NO_SSH_LOGIN = /Permission denied \([\w,@.-]+\)|Host key verification failed/
 
 export const NO_SPACE = /no space left on device|disk quota exceeded/i
 
-/** Another process has locked the repository. */
+/** Matches restic's error for a repository that another process has locked. */
 export const LOCKED = /`unlock` command/
 
-/** Data is damaged or gone. A dropped connection also causes an unexpected EOF, so that counts only after restic's last retry. */
+/**
+ * Matches restic's errors for damaged or missing data. An unexpected EOF counts only after restic's last retry, because
+ * a dropped connection causes it too.
+ */
 export const UNREADABLE =
   /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file|file is too short)|(?:ReadFull\(<data\/\w+>\)|StreamPack: ReadFull): unexpected EOF/
 
-/** `restic check` found damage. Any other failure means that it could not check the repository. */
+/** Matches the output of a `restic check` that found damage. Any other failure means that the check could not run. */
 export const FOUND_DAMAGE =
   /Fatal: (?:repository contains errors|LoadIndex returned errors)|^pack [\da-f]+: (?:does not exist|unexpected file size)/m
 
-/** `restic check` could not load an index, and has checked nothing else. */
+/** Matches the output of a `restic check` that could not load an index, and so checked nothing else. */
 export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repository index is damaged/
 
-/** `restic check` found a damaged pack or index. Its other errors are about snapshots that have lost data. */
+/**
+ * Matches `restic check` errors about a damaged pack or index. Its other errors are about snapshots that have lost
+ * data.
+ */
 export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
 
-/** `restic check` found a pack whose checksum may be right, but which has other data than the index claims. */
+/**
+ * Matches `restic check` errors about a pack whose data does not match the index, although its checksum may be right.
+ */
 const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
 
 /** Parses JSON that restic printed. Returns undefined for any other text. */

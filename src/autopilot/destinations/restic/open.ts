@@ -20,14 +20,14 @@ export interface OpenRepository {
   readonly id: string | undefined
 }
 
-/** Stands for the ID of a remote repository between `adopt` and the first backup. */
+/** The placeholder ID of a remote repository between `adopt` and the first backup. It matches any repository. */
 const ANY_REPOSITORY = ''
 
 class Repositories {
   readonly opened = new Map<string, OpenRepository>()
   readonly #queues = new Map<string, Queue>()
 
-  /** Services run in parallel, and only one of them may create the repository. */
+  /** Returns the queue for creating a repository. Services run in parallel, and only one of them may create it. */
   queueOf(address: string): Queue {
     const queue = this.#queues.get(address) ?? new Queue()
     this.#queues.set(address, queue)
@@ -50,13 +50,16 @@ export function locate(
   })
 }
 
-/** Returns undefined if there is no repository yet. Fails with `refused` if a known remote repository is gone or was replaced. */
+/**
+ * Opens a repository, or returns undefined if there is none yet. Fails with `refused` if a known remote repository is
+ * gone or was replaced.
+ */
 export function findRepository(autopilot: Autopilot, site: Site): Async<OpenRepository | undefined> {
   const queue = autopilot.part(Repositories).queueOf(site.address)
   return queue.add(() => connect(autopilot, site))
 }
 
-/** Like `findRepository`, but creates the repository for its first backup. */
+/** Like `findRepository`, but creates the repository for its first backup. Also fails like `Restic.run`. */
 export function ensureRepository(autopilot: Autopilot, site: Site): Async<OpenRepository> {
   const queue = autopilot.part(Repositories).queueOf(site.address)
   return queue.add(() =>
@@ -71,7 +74,7 @@ export function ensureRepository(autopilot: Autopilot, site: Site): Async<OpenRe
   )
 }
 
-/** Accepts the disk or the remote repository that is at the address now. */
+/** Accepts the disk or the remote repository that is at the address now. Fails like `adoptFolder` or `Restic.run`. */
 export function adoptRepository(autopilot: Autopilot, destination: DestinationSettings, address: string): Async<void> {
   return safeTry(async function* () {
     const folder = RepositoryFolder.of(destination.backup)
@@ -125,7 +128,10 @@ function register(autopilot: Autopilot, site: Site, repository: Repository, id: 
   return opened
 }
 
-/** Disks that take turns at one path each have their own history of checks. The first one keeps the plain key. */
+/**
+ * Returns the state key for a repository's check results. Rotated disks at one path each get their own key, and the
+ * first disk keeps the plain one.
+ */
 function memoryKey({state}: Autopilot, {address, local}: Site): string {
   const medium = local?.marker.medium
   const isFurtherDisk = local !== undefined && medium !== undefined && medium !== state.rootId(local.folder.root)

@@ -48,14 +48,17 @@ export function payloadOf(reading: Reading): Payload {
   return {snapshot: {...snapshot, files}, stream: {format: 'tar', read}}
 }
 
-/** Lists the files of a snapshot. For a tar stream, this reads all of its data. */
+/**
+ * Lists the files of a snapshot. For a tar stream, this reads all of its data. Fails with `check-failed` if the
+ * snapshot is damaged, and like `Restic.run`.
+ */
 export function listFiles(reading: Reading, query?: FileQuery): Async<readonly FileEntry[]> {
   const {record, repository, service} = reading
   if (contentsOf(record, service).format === INDEXED) return indexedFiles(readerOf(reading), query)
   if (contentsOf(record, service).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)
   const {add, files} = collector(query)
 
-  // The directories above the snapshot's paths are all that a shallow listing of their parents shows.
+  // Include the directories above the snapshot's paths in a shallow listing. Their parents would otherwise look empty.
   const roots = query?.isShallow ? ['/'] : [...record.paths, METADATA_FOLDER]
   function onNode(node: Node): void {
     const entry = entryOf(node, roots)
@@ -77,7 +80,10 @@ function readerOf(reading: Reading): SnapshotReader {
   }
 }
 
-/** @param path a directory, which is read as an archive, or a regular file, which is read as it is */
+/**
+ * Passes the output of `restic dump` to a sink.
+ * @param path a directory, which is read as an archive, or a regular file, which is read as it is
+ */
 function dump(reading: Reading, sink: Sink, path = '/', format = 'tar'): Async<void> {
   const {record, service} = reading
   const isTree = [FILES, INDEXED].includes(contentsOf(record, service).format)
@@ -103,7 +109,8 @@ function explain({integrity, onDamage, record, repository}: Reading, failed: Fai
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
-      // restic has many messages for damage, and they change with each version. Another replica helps whatever they are.
+      // restic's messages for damage vary by version, so blame the replica for any error that does not name the target
+      // folder.
       const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
       if (isTargetAtFault) return err(failed)
       // restic 0.14 crashes if the index lacks data that it should restore.

@@ -13,9 +13,12 @@ import type {Selection} from './read-back/slices.js'
 import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
-/** With more damaged packs, a repair is quicker than searching the snapshots for each of them. */
+/** The most damaged packs to search the snapshots for. With more, a repair is quicker than the search. */
 const MAX_SEARCHED_PACKS = 100
-/** A check parses every directory, which creates much garbage. Go's default takes a quarter less CPU than our usual setting. */
+/**
+ * Restores Go's default garbage collection for `restic check`, which allocates a lot. That takes a quarter less CPU
+ * than the usual `GOGC` here.
+ */
 const CHECK_VARIABLES = {GOGC: '100'}
 const statsSchema = z.object({total_size: z.number()})
 
@@ -24,16 +27,16 @@ export interface Checked {
   readonly repository: Repository
   readonly destination: DestinationSettings
   readonly memory: CheckMemory
-  /** Used only for a remote repository. */
+  /** The cache for checks. Only a remote repository uses it. */
   readonly cache: CheckCache
-  /** Set while a listing has left changed files unread. */
+  /** A message about changed files that a listing has not verified yet. */
   unread?: string | undefined
   /** True if the latest check of this process found every snapshot complete. */
   isComplete?: boolean
 }
 
 interface Report {
-  /** Set if restic found damage. */
+  /** The error message, if restic found damage. */
   readonly cause?: string
   readonly stdout: string
   readonly stderr: string
@@ -66,7 +69,10 @@ export function runCheck(
   })
 }
 
-/** Returns the size of a repository, in bytes. */
+/**
+ * Returns the size of a repository, in bytes. Fails with `task-failed` after a filesystem error, and like
+ * `Restic.attempt`.
+ */
 export function storedBytes({cache, memory, repository}: Checked): Async<number> {
   const {folder, restic} = repository
   if (folder !== undefined)
@@ -79,15 +85,16 @@ export function storedBytes({cache, memory, repository}: Checked): Async<number>
 }
 
 /**
- * Finds out whether the index has all the data of a snapshot. This reads only the index, the snapshot and its directories. From a
- * remote repository, it downloads those that no check has read yet.
+ * Finds out whether the index has all the data of a snapshot. This reads only the index, the snapshot and its
+ * directories. From a remote repository, it downloads those that no check has read yet. Fails like `Restic.run` if
+ * restic cannot tell.
  */
 export function completeness({cache, repository}: Checked, id: string): Async<Completeness> {
   return safeTry(async function* () {
     const options = repository.folder === undefined ? [cache.option] : []
     const args = ['stats', '--json', '--mode', 'raw-data', ...options, id]
     const {failure: failed, stdout} = yield* repository.restic.attempt(args)
-    // restic ignores an unknown ID. An existing snapshot has at least its root directory.
+    // restic reports the size 0 for an unknown ID, whereas an existing snapshot has at least its root directory.
     if (failed === undefined)
       return ok<Completeness>(parseJson(stdout, statsSchema)?.total_size === 0 ? 'deleted' : 'complete')
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
@@ -97,7 +104,10 @@ export function completeness({cache, repository}: Checked, id: string): Async<Co
   })
 }
 
-/** Returns the damaged files of a local repository, given the error output of `restic check`. */
+/**
+ * Returns the damaged files of a local repository, given the error output of `restic check`. Fails with `task-failed`
+ * after a filesystem error.
+ */
 export function damagedFiles(folder: RepositoryFolder, report: string): Async<StoredFile[]> {
   return safeTry(async function* () {
     const files = yield* folder.scan()
@@ -111,8 +121,10 @@ export function damagedFiles(folder: RepositoryFolder, report: string): Async<St
 }
 
 /**
- * Removes damaged files from a local repository, so that later backups store their data again, and lists the affected snapshots.
- * `restic repair snapshots` is never used: it cuts the lost data out of a snapshot, which could then no longer recover.
+ * Removes damaged files from a local repository, so that later backups store their data again, and lists the affected
+ * snapshots. `restic repair snapshots` is never used: it cuts the lost data out of a snapshot, which could then no
+ * longer recover. Fails with `task-failed` for an immutable repository or after a filesystem error, and like
+ * `Restic.run`.
  */
 export function repair(checked: Checked, folder: RepositoryFolder, damaged: readonly StoredFile[]): Async<void> {
   return safeTry(async function* () {
@@ -122,7 +134,7 @@ export function repair(checked: Checked, folder: RepositoryFolder, damaged: read
     yield* folder.setAside(damaged.filter(({kind}) => kind !== 'data'))
     if (packs.length > 0 && (await canSalvage(repository))) {
       if (damaged.some(({kind}) => kind === 'index')) yield* repository.rebuildIndex()
-      // This fails on a full disk or a bad sector. The packs are then set aside with their intact data.
+      // Salvaging fails on a full disk or a bad sector. The packs are then set aside together with their intact data.
       await salvage(repository, packs, folder.damagedPath)
     }
 
@@ -137,14 +149,14 @@ export function canSalvage({restic}: Repository): Promise<boolean> {
 }
 
 /**
- * Stores the intact data of damaged packs again, and deletes these packs.
+ * Stores the intact data of damaged packs again, and deletes these packs. Fails like `Restic.run`.
  * @param folder receives a copy of each pack
  */
 export function salvage({restic}: Repository, packs: readonly {readonly id: string}[], folder: string): Async<unknown> {
   return restic.run(['repair', 'packs', ...packs.map(({id}) => id)], {cwd: folder})
 }
 
-/** Returns the IDs of the backups that cannot be read completely. */
+/** Returns the IDs of the backups that cannot be read completely. Fails like `Restic.run`. */
 export function incompleteSnapshots(checked: Checked): Async<string[]> {
   return safeTry(async function* () {
     const incomplete: string[] = []
@@ -157,7 +169,10 @@ export function incompleteSnapshots(checked: Checked): Async<string[]> {
   })
 }
 
-/** Returns the snapshots that use damaged packs, without changing the repository. Returns none if restic cannot tell. */
+/**
+ * Returns the snapshots that use damaged packs, without changing the repository. Returns none if restic cannot tell.
+ * Fails like `Restic.attempt`.
+ */
 export function snapshotsUsing(repository: Repository, damaged: readonly StoredFile[]): Async<string[]> {
   return safeTry(async function* () {
     if (damaged.length > MAX_SEARCHED_PACKS || damaged.some(({kind}) => kind !== 'data')) return ok([])

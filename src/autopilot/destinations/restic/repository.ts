@@ -14,7 +14,7 @@ import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
-/** The first request has a short time limit, because a person may be waiting. */
+/** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_ANSWER_MS = 30_000
 const WRITING: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
 const MIN_REPACK_BYTES = 2 ** 20
@@ -24,12 +24,12 @@ const configSchema = z.object({id: idSchema})
 /** The ctime of each snapshot file, by its ID. */
 type SnapshotFiles = ReadonlyMap<string, number>
 
-/** Where a repository is. */
+/** The location of a restic repository. */
 export interface Site {
   readonly destination: DestinationSettings
-  /** May contain a login. */
+  /** The folder or URL of the repository. A URL may contain credentials. */
   readonly address: string
-  /** Absent for a remote repository. */
+  /** The folder of a local repository. Absent for a remote repository. */
   readonly local?: {readonly folder: RepositoryFolder; readonly marker: MarkedFolder}
 }
 
@@ -83,7 +83,7 @@ export class Repository {
     return this.site.local?.marker.check() ?? ok()
   }
 
-  /** Skips the test for a read-only login. A writer will notice one anyway. */
+  /** Skips the test for a read-only login. Use it before writing, which fails for such a login anyway. */
   assumeWritable(): void {
     this.#canLock = Promise.resolve(true)
   }
@@ -114,7 +114,7 @@ export class Repository {
     )
   }
 
-  /** Adds a snapshot that this process has just stored to the listing. */
+  /** Adds a snapshot that this process has just stored to the cached snapshot list. */
   remember(record: SnapshotRecord): void {
     const changedAt = this.#snapshotFiles().unwrapOr(undefined)?.get(record.id)
     if (this.#snapshots === undefined || changedAt === undefined) return
@@ -130,7 +130,8 @@ export class Repository {
     const expected = {...record, tags: [...tags]}
     return safeTry(
       async function* (this: Repository) {
-        // A damaged snapshot that the new one replaces has the same contents, time and tags.
+        // Note the existing snapshots first: a damaged snapshot that the new one replaces has the same contents, time
+        // and tags.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
         const filesBefore = yield* this.#snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
@@ -156,7 +157,10 @@ export class Repository {
     return isUsable ? okAsync(recent) : this.snapshots()
   }
 
-  /** @param prune also delete the data that no other snapshot needs */
+  /**
+   * Removes snapshots with `restic forget`.
+   * @param prune also delete the data that no other snapshot needs
+   */
   forget(ids: readonly string[], {prune = false} = {}): Async<void> {
     if (ids.length === 0) return okAsync()
     return this.restic
@@ -182,10 +186,13 @@ export class Repository {
     })
   }
 
-  /** The failure for a remote repository that was used before. Its disk may not be mounted on the server. */
+  /**
+   * Returns the failure for a known remote repository that is missing or replaced. Its disk may not be mounted on the
+   * server.
+   */
   gone(found: 'another one' | 'none'): Failure {
     return failure('refused', `the repository of earlier backups is gone: there is ${found} now`, {
-      hint: `Check whether its disk is mounted there. To start a new one: ${adoptCommand(this.site.destination)}`,
+      hint: `Check whether its disk is mounted on the server. To start a new repository: ${adoptCommand(this.site.destination)}`,
       details: {reason: 'folder-away'},
     })
   }
@@ -211,7 +218,8 @@ export class Repository {
     const failed = {...original, message}
     if (failed.kind !== 'task-failed') return failed
     if ((WRITING.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
-      // restic also writes to its cache and to temporary files, and then only its own message names the full disk.
+      // Call the backup folder full only if restic's message names it. The full disk may instead hold restic's cache or
+      // temporary files.
       const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)
       return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
     }
@@ -219,8 +227,11 @@ export class Repository {
     if (this.folder === undefined && NO_CONNECTION.test(message)) return {...failed, kind: 'unreachable'}
     if (this.folder === undefined && NO_REPOSITORY.test(message)) return this.gone('none')
     if (message.includes('wrong password')) {
-      const generated = this.folder === undefined ? '' : `. If none was set then, it is in ${passwordFile(address)}`
-      return {...failed, hint: `Use the password of its first backup${generated}`}
+      const generated =
+        this.folder === undefined
+          ? ''
+          : `. If no password was configured then, the generated one is in ${passwordFile(address)}`
+      return {...failed, hint: `Use the password that the repository was created with${generated}`}
     }
 
     if (NO_SSH_LOGIN.test(message))
@@ -228,12 +239,12 @@ export class Repository {
     if (!message.includes('unknown authority')) return failed
     return {
       ...failed,
-      hint: 'If the server has a certificate of its own, name it in the environment_file: SSL_CERT_FILE=./FILE',
+      hint: 'If the server has a self-signed certificate, add it to the environment_file: SSL_CERT_FILE=./FILE',
     }
   }
 }
 
-/** Lists all snapshots without a lock. */
+/** Lists all snapshots without a lock. Fails with `unexpected` if restic prints no list, and like `Restic.run`. */
 export function readSnapshots(restic: Restic, options: readonly string[] = []): Async<SnapshotRecord[]> {
   return restic.run(['snapshots', '--json', '--no-lock', ...options]).andThen((text) => {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
@@ -243,7 +254,7 @@ export function readSnapshots(restic: Restic, options: readonly string[] = []): 
   })
 }
 
-/** Returns undefined if the filesystem's clock is too coarse to tell. */
+/** Returns the newest snapshot file, or undefined if the filesystem's timestamps are too coarse to tell. */
 function newestFile(files: SnapshotFiles): string | undefined {
   const [newest, second] = [...files].sort(([, a], [, b]) => b - a)
   return newest?.[1] === second?.[1] ? undefined : newest?.[0]

@@ -21,9 +21,15 @@ const LOCK_PAUSE_MS = 2000
 const STALL_MS = 120_000
 const MAX_STDERR_LENGTH = 2 ** 23
 
-/** A low `GOGC` saves memory and costs little time. `TZ` makes `--time` unambiguous when the clocks change. */
+/**
+ * Environment for every restic process. A low `GOGC` saves memory and costs little time. `TZ` makes `--time`
+ * unambiguous when daylight saving time changes.
+ */
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
-/** After an error, these commands continue with other files or print a stack trace, so their last lines hide the cause. */
+/**
+ * Patterns for the cause of an error, by restic command. These commands continue with other files or print a stack
+ * trace, so their last lines do not show it.
+ */
 const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['backup', NO_SPACE],
   ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
@@ -37,20 +43,23 @@ const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['stats', UNREADABLE],
   ['tag', NO_SPACE],
 ])
-/** These commands write nothing but a lock. */
+/** The restic commands that write nothing but a lock. */
 const READING: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
-/** These commands delete files other than locks. */
+/** The restic commands that delete files other than locks. */
 const DELETING: ReadonlySet<string | undefined> = new Set(['forget', 'prune', 'rebuild-index', 'repair', 'tag'])
-/** restic hands the terminal to ssh or rclone while they connect. They would swallow Ctrl-C, and wait at a password prompt. */
+/**
+ * Matches repositories for which restic hands the terminal to ssh or rclone. Those programs would swallow Ctrl-C, and
+ * wait at a password prompt.
+ */
 const TAKES_TERMINAL = /^(?:rclone|sftp):/
 
 export interface RunOptions {
   readonly variables?: Login
   readonly cwd?: string
   readonly stallMs?: number
-  /** Fail instead of waiting for a lock, because a person is waiting. */
+  /** Fails instead of waiting for a lock. Set it when a user is waiting. */
   readonly isUrgent?: boolean
-  /** Receives the output, which is then not collected. */
+  /** Receives each line of the output, which is then not collected. */
   readonly onLine?: (line: string) => void
   /** Writes the input, and returns whether it is complete. Called again if the repository was locked. */
   readonly feed?: (stdin: Writable) => Promise<boolean>
@@ -79,7 +88,7 @@ export interface ResticContext {
 
 /** Runs the restic program on one repository. */
 export class Restic {
-  /** Keeps the commands of this process from locking each other out. */
+  /** Serializes the restic commands of this process, so that they do not lock each other out. */
   readonly #queue = new Queue()
   #version: Promise<string> | undefined
 
@@ -96,12 +105,19 @@ export class Restic {
     return major > 0 || minor >= wanted
   }
 
-  /** Runs a command, and returns its output. */
+  /**
+   * Runs a restic command, and returns its output. Fails with `refused` if the command would delete from an immutable
+   * repository, with `not-supported` if restic is not installed, and otherwise usually with `task-failed`,
+   * `no-capacity` or `unreachable`.
+   */
   run(args: readonly string[], options: RunOptions = {}): Async<string> {
     return this.attempt(args, options).andThen(({failure: failed, stdout}) => (failed ? err(failed) : ok(stdout)))
   }
 
-  /** Like `run`, but a failed command is a result, so that the caller can inspect everything it printed. */
+  /**
+   * Like `run`, but returns the failure of restic in the outcome, so that the caller can inspect everything it printed.
+   * Still fails with `refused` for a forbidden deletion.
+   */
   attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
     const {isImmutable, programs} = this.context
     if (isImmutable && DELETING.has(args[0]))
@@ -193,7 +209,8 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
     return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
   }
 
-  // The sink starts only with the first bytes, so that a locked repository can still be retried.
+  // Start the sink only once the first bytes arrive, so that the command can still be retried if the repository is
+  // locked.
   let chunk = await read()
   if (chunk === undefined && (await outcome()).failure !== undefined) return outcome()
   async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -202,12 +219,12 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
 
   const consumed = await ResultAsync.fromThrowable(sink, failureOfSink)(metered(chunks()))
   const isCutOff = consumed.isErr() && chunk !== undefined
-  // restic removes its lock only after SIGINT.
+  // Stop restic with SIGINT, because other signals leave its lock behind.
   if (isCutOff) child.kill('SIGINT')
   while ((await read()) !== undefined);
   const result = await outcome()
   const {cause, isStuck} = await ended
-  // If restic failed first, its message says more than the receiver's complaint about a truncated archive.
+  // If restic failed first, report its error. The receiver would only complain about a truncated archive.
   const failedFirst = result.failure !== undefined && (!isCutOff || cause !== undefined || isStuck === true)
   return consumed.isOk() || failedFirst ? result : {...result, failure: consumed.error, isSinkFailure: true}
 }

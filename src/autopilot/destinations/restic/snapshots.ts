@@ -6,7 +6,7 @@ import type {Label, Receipt, Summary} from '../../catalog/records.js'
 import type {SigningKey, Trust} from '../signing.js'
 import {parseSummary} from '../summary.js'
 
-/** IDs become arguments of restic, so they must not look like options. */
+/** Validates a snapshot ID. IDs become arguments of restic, so they must not look like options. */
 export const idSchema = z.string().check(z.regex(/^[\da-f]+$/))
 
 export const snapshotSchema = z.object({
@@ -19,14 +19,17 @@ export const snapshotSchema = z.object({
   paths: z.array(z.string()),
   /** Set if restic has derived this snapshot from another one. */
   original: z.optional(z.string()),
-  /** Available since restic 0.17. */
+  /** Statistics of the backup. Available since restic 0.17. */
   summary: z.optional(z.object({total_bytes_processed: z.int()})),
 })
 
 /** A snapshot as restic describes it. Its ID is the checksum of these fields. */
 export type SnapshotRecord = z.infer<typeof snapshotSchema>
 
-/** restic also saves a snapshot if its source failed halfway, so only the tag `COMPLETE` makes a snapshot a backup. */
+/**
+ * The tag that marks a snapshot as a complete backup. It is needed because restic also saves a snapshot if its source
+ * failed halfway.
+ */
 export const COMPLETE = 'homelab'
 export const UNFINISHED = 'homelab-unfinished'
 
@@ -36,7 +39,7 @@ export interface Contents {
   readonly isOpaque?: true
 }
 export const FILES = 'files'
-/** Individual files from a mirror, with their exact metadata in an index file. */
+/** The format of a snapshot that has individual files from a mirror, with their exact metadata in an index file. */
 export const INDEXED = 'indexed'
 /** Marks an unfinished snapshot from which an interrupted backup of a mirror can continue. */
 export const CHECKPOINT = 'homelab-checkpoint'
@@ -46,7 +49,10 @@ const SIGNATURE = 'signature'
 const PRESIGNED = 'presigned'
 /** Limits the unpacked size of a tag, because anyone with the password can write one. */
 const MAX_VALUE_BYTES = 2 ** 22
-/** Linux allows 128 KiB per argument, and usually 2 MiB for all arguments. */
+/**
+ * Limits the length of tags, which are passed as arguments. Linux allows 128 KiB per argument, and usually 2 MiB for
+ * all arguments.
+ */
 const MAX_TAG_LENGTH = 2 ** 16
 const MAX_SUMMARY_TAGS = 8
 
@@ -116,7 +122,7 @@ export function contentsOf(snapshot: SnapshotRecord, service: string): Contents 
   const format = tagValue(snapshot, 'format')
   if (format !== undefined && /^\w+$/.test(format))
     return {format, ...(tagValue(snapshot, 'opaque') !== undefined && {isOpaque: true})}
-  // Snapshots from before the catalog have no format tag.
+  // Snapshots from old versions of homelab have no format tag.
   if (!snapshot.paths.includes(streamFile(service))) return {format: FILES}
   const volume = tagValue(snapshot, 'volume')
   if (volume === undefined) return {format: 'tar'}
@@ -138,8 +144,8 @@ export function signedInAdvance(
 }
 
 /**
- * True if a snapshot that was signed in advance shares its signature with other contents. Someone with the password has then reused
- * the signature, but could not hide that by deleting the original from an immutable repository.
+ * True if a presigned snapshot has the same signature as a snapshot with other contents. Someone with the password has
+ * then reused the signature, and could not delete the original from the immutable repository.
  */
 export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotRecord[]): boolean {
   if (tagValue(snapshot, PRESIGNED) === undefined) return false
@@ -151,14 +157,15 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // `restic repair snapshots` and `restic rewrite` cut data out and keep the tags. A signature from before the upload would still fit.
+  // Distrust a derived snapshot: `restic repair snapshots` and `restic rewrite` remove data but keep the tags, so a
+  // signature from before the upload would still verify.
   if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
 }
 
 /**
- * True if a snapshot is not what this installation stored.
+ * True if a snapshot differs from the one that this installation stored.
  * @param known the receipt that the catalog has for its ID
  */
 export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined, known: Receipt | undefined): boolean {
@@ -179,14 +186,15 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
   // `restic snapshots` sorts the paths by their bytes, but the stored snapshot has them in their original order.
   const sorted = paths.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
   const fields = {hostname, paths: sorted, tags: tags.toSorted()}
-  // restic chooses how to spell the time.
+  // restic chooses the format of the time, so a signature made in advance must use a normalized time.
   const isPresigned = tags.some((tag) => tag.startsWith(`${PRESIGNED}=`))
   return isPresigned ? {...fields, time: Date.parse(time)} : {...fields, time, tree}
 }
 
 function summaryOf(snapshot: SnapshotRecord, service: string): Summary {
   if (tagValue(snapshot, 'summary') !== undefined) return parseSummary(unpack(snapshot, 'summary'))
-  // Snapshots from before the catalog have only their components, and the oldest ones only their paths.
+  // Snapshots from old versions of homelab have no summary, only their components. The oldest ones have only their
+  // paths.
   const folders = contentsOf(snapshot, service).format === FILES ? snapshot.paths.map((name) => ({name})) : undefined
   return parseSummary(defined({components: unpack(snapshot, 'parts') ?? folders}))
 }
@@ -209,7 +217,7 @@ function fits(summary: Summary): boolean {
   return isReadable && packedTags('summary', summary).length <= MAX_SUMMARY_TAGS
 }
 
-/** restic splits tags at commas, so a comma in a value could add a tag. */
+/** Builds plain-text tags. restic splits tags at commas, so a comma in a value could inject another tag. */
 function plainTags(values: Readonly<Record<string, boolean | number | string | undefined>>): string[] {
   return Object.entries(defined(values)).map(([name, value]) => `${name}=${String(value).replaceAll(/[,\0]/g, '_')}`)
 }

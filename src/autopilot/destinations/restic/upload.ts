@@ -35,7 +35,10 @@ import {writeStream, writeTree, type Draft, type Writing} from './write.js'
 
 const KIB = 1024
 
-/** Checks the repository, and removes what interrupted uploads have left. */
+/**
+ * Prepares an upload: checks the repository, and removes the leftovers of interrupted uploads. Fails like
+ * `Integrity.prepareWrite` and `Restic.run`.
+ */
 export function beginUpload(
   opened: OpenRepository,
   target: Target,
@@ -48,8 +51,8 @@ export function beginUpload(
     const service = target.service.name
     repository.assumeWritable()
     repository.folder?.keepReserve()
-    // restic would upload the packs of an interrupted copy again, because no index lists them. An append-only server refuses this
-    // step and the next one, which does no harm.
+    // Rebuild the index, or restic would upload the unindexed packs of an interrupted copy again. An append-only server
+    // refuses this step and the cleanup after it, which does no harm.
     if (options.isResumed && options.original !== undefined) await repository.rebuildIndex()
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
@@ -59,7 +62,8 @@ export function beginUpload(
       )
     await repository.forget(abandoned.map(({id}) => id))
     yield* integrity.prepareWrite()
-    // A second copy of the same backup would refer to the same damage, and the first one may still be partly readable.
+    // Do not replace a copy while the repository is damaged. The new copy would refer to the same damage, and the old
+    // one may still be partly readable.
     if (options.replaces !== undefined) yield* integrity.requireIntact()
     return ok(upload(opened, target, autopilot, label, options))
   })
@@ -85,7 +89,7 @@ function upload(
     transferOptions: transferOptions(target),
     uncommitted,
   }
-  /** `draft` is absent for a snapshot that was stored with its signature. */
+  /** The stored snapshot. `draft` is absent if the snapshot was stored with its signature. */
   let stored: {record: SnapshotRecord; readonly draft?: Draft; readonly wasPresent?: boolean} | undefined
 
   function write(payload: Payload): Async<Written> {
@@ -148,7 +152,7 @@ function upload(
       if (stored === undefined) return fail('unexpected', `nothing was written for ${service}`)
       const {draft} = stored
       yield* integrity.readBack()
-      // restic stores everything that a new snapshot needs, but it skips a copy that seems to exist.
+      // Check a snapshot that was already present: restic skips such a copy without checking that its data is complete.
       const damage = stored.wasPresent ? yield* integrity.checkSnapshot(stored.record.id) : undefined
       if (damage !== undefined) return fail('check-failed', damage.message)
 
@@ -157,7 +161,7 @@ function upload(
       yield* integrity.confirmStored(record.id, damageCount)
       uncommitted.delete(record.id)
 
-      // The snapshot stays, because it is better than no backup.
+      // Keep the snapshot even if the repository is damaged, because it is better than no backup.
       yield* integrity.requireIntact()
       await tidyUp(record)
       const entries = draft?.listEntries?.()
@@ -187,20 +191,22 @@ function upload(
     })
   }
 
-  /** The new replica is complete, so failures here are left for the next check to report. */
+  /**
+   * Cleans up after an upload. The new replica is already complete, so failures are left for the next check to report.
+   */
   async function tidyUp(record: SnapshotRecord): Promise<void> {
     const snapshots = await repository.recentSnapshots().unwrapOr([])
     const others = snapshots.filter((snapshot) => snapshot.id !== record.id && isBackupOf(snapshot, service))
     const replaced = others.filter(({id}) => id === replaces?.id)
     const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
     await repository.forget([...replaced, ...checkpoints].map(({id}) => id))
-    // Older snapshots are complete again if this one has stored their lost data.
+    // Recheck damaged older snapshots. They are complete again if the new snapshot has stored their lost data.
     const damaged = integrity.damagedSnapshots()
     for (const {id} of others) if (id !== replaces?.id && damaged.has(id)) await integrity.checkSnapshot(id)
   }
 
   async function close(): Promise<void> {
-    // The data stays until the next prune, so that another attempt can reuse it.
+    // Forget the failed snapshots without pruning, so that another attempt can reuse their data.
     if (repository.checkMarker().isOk()) await repository.forget([...uncommitted])
     uncommitted.clear()
   }

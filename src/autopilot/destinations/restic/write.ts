@@ -33,11 +33,17 @@ const summarySchema = z.object({
   dirs_new: z.int(),
   dirs_changed: z.int(),
 })
-/** Nearly all lines of a verbose backup begin like this. Parsing them would cost as much as the backup. */
+/**
+ * The prefix of restic's lines about unchanged files, which are skipped. Parsing them would cost as much as the backup
+ * itself.
+ */
 const UNCHANGED = '{"message_type":"verbose_status","action":"unchanged"'
-/** `restic ls` compares each entry with each directory that it is given. */
+/** The most directories to pass to `restic ls`, which slows down because it compares every entry with each of them. */
 const MAX_LISTED_DIRECTORIES = 100
-/** A low `GOGC` would cost a third more CPU while restic walks many small files. This is Go's default. */
+/**
+ * Restores Go's default garbage collection while restic walks many small files. A low `GOGC` would cost a third more
+ * CPU.
+ */
 export const WALKING: RunOptions = {variables: {GOGC: '100'}}
 
 export interface Writing {
@@ -49,7 +55,9 @@ export interface Writing {
   readonly transferOptions: readonly string[]
   /** Collects the IDs of the snapshots that were created, so that they can be removed after a failure. */
   readonly uncommitted: Set<string>
-  /** The tags of a snapshot that cannot be changed later. By default, it is tagged as unfinished. */
+  /**
+   * The final tags, for a snapshot that cannot be retagged later. By default, a snapshot is first tagged as unfinished.
+   */
   readonly finalTags?: readonly string[]
 }
 
@@ -60,7 +68,7 @@ export interface Draft {
   readonly sizeBytes: number
   readonly addedBytes?: number | undefined
   readonly warnings: readonly string[]
-  /** If the list is on disk, the iteration throws the errors of the filesystem. */
+  /** Iterates over the files of the snapshot. Throws filesystem errors if the list is on disk. */
   readonly listEntries?: () => Entries
   readonly isSameAsParent?: boolean
   /** False if restic has reported that every file of the parent snapshot is either unchanged or gone. */
@@ -69,14 +77,15 @@ export interface Draft {
 
 interface BackupOutcome extends Outcome {
   readonly summary: z.infer<typeof summarySchema> | undefined
-  /** Whatever changes in a directory also changes every directory above it. */
+  /** The directories with changes. The parents of a changed directory are always included. */
   readonly changedDirectories: ReadonlySet<string>
 }
 
 /**
- * Lets restic read files itself. As with tar, files that are deleted during the backup only cause a warning.
- * @param parent ID of a snapshot with a valid signature. restic copies unchanged files from its parent without reading them, and
- * would otherwise choose the newest snapshot, which anyone with the password can plant.
+ * Backs up local files by letting restic read them directly. As with tar, files that are deleted during the backup only
+ * cause a warning. Fails with `not-found` if a path is missing, and like `Restic.run`.
+ * @param parent ID of a snapshot with a valid signature. restic copies unchanged files from its parent without reading
+ * them, and would otherwise choose the newest snapshot, which anyone with the password can plant.
  */
 export function writeTree(writing: Writing, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
@@ -135,7 +144,8 @@ export function writeStream(writing: Writing, stream: Stream): Async<Draft> {
       feed,
     })
     if (transfer === undefined) return fail('unexpected', 'restic backup did not start')
-    // If restic ended early, its message says more than the broken pipe. Otherwise the source's failure is the cause.
+    // If restic exited early, report its error instead of the broken pipe. Otherwise, the failure of the source is the
+    // cause.
     if (transfer.isCutOff && outcome.failure !== undefined) return err(outcome.failure)
     const warnings = yield* transfer.result
     if (transfer.defect !== undefined)
@@ -182,7 +192,9 @@ async function send(stream: Stream, stdin: Writable): Promise<Transfer> {
   return {result, isCutOff, entries: hasFiles ? entries : undefined, defect}
 }
 
-/** Runs `restic backup`, which saves an unfinished snapshot unless there are `finalTags`. */
+/**
+ * Runs `restic backup`, which saves an unfinished snapshot unless there are `finalTags`. Fails like `Restic.attempt`.
+ */
 export function backUp(writing: Writing, args: readonly string[], options: RunOptions = {}): Async<BackupOutcome> {
   const {label, repository, service, transferOptions, uncommitted} = writing
   let summary: BackupOutcome['summary']
@@ -255,8 +267,10 @@ function listSnapshot(
 }
 
 /**
- * Loads the new snapshot. restic 0.14 reports only 8 digits of its ID, so this runs at once: given time, someone with the password
- * could replace the snapshot with another one whose ID starts with the same digits. All later steps use the full ID.
+ * Loads the new snapshot. restic 0.14 reports only 8 digits of its ID, so this runs at once: given time, someone with
+ * the password could replace the snapshot with another one whose ID starts with the same digits. All later steps use
+ * the full ID. Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot has
+ * disappeared.
  */
 export function loadSnapshot(
   {repository, uncommitted}: Writing,

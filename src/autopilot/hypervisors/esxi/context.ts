@@ -26,7 +26,7 @@ class Sessions {
   }
 }
 
-/** @param service a service of type `esxi` */
+/** Returns the driver context for a service of type `esxi`. */
 export function contextOf(service: ServiceSettings, autopilot: Autopilot): Context {
   const settings = service.esxi!
   return {autopilot, service, settings, esxi: clientOf(settings.host, autopilot, autopilot.signal)}
@@ -36,7 +36,10 @@ export function clientOf(host: EsxiHost, autopilot: Autopilot, signal: AbortSign
   return new Esxi(autopilot.part(Sessions).of(host), signal)
 }
 
-/** Runs one operation. It logs in with its first request, and out at its end. */
+/**
+ * Runs one operation in a session that logs in with the first request and logs out at the end. Fails only if `work`
+ * fails.
+ */
 export function inSession<T>({esxi}: Pick<Context, 'esxi'>, work: () => Async<T>): Async<T> {
   return esxi.session.hold(work)
 }

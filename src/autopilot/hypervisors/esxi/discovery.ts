@@ -7,7 +7,10 @@ import {Session} from './api/session.js'
 import {listVms, type Inventory} from './api/vms.js'
 import {testRunOf} from './restore/sandbox.js'
 
-/** Lists the VMs that can become services: all except for templates and the VMs of restore tests. */
+/**
+ * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails like any `Esxi`
+ * request.
+ */
 export function discoverVms(host: EsxiHost, clock: Clock, signal: AbortSignal): Async<Inventory> {
   const session = new Session(host, clock)
   return session.hold(() =>

@@ -28,6 +28,7 @@ export function esxiGuest(service: ServiceSettings, autopilot: Autopilot): Hyper
   }
 }
 
+/** Returns the features that will not work for the VM of a service. Fails like `findLimitations`. */
 export function esxiLimitations(service: ServiceSettings, autopilot: Autopilot): Async<readonly Limitation[]> {
   return withDriver(service, autopilot, (driver) => driver.limitations())
 }

@@ -8,7 +8,9 @@ import {findVm, NO_TOOLS_HINT, type Vm} from './api/vms.js'
 import {PASSTHROUGH_HINT} from './backup/capture.js'
 import type {Context} from './context.js'
 
-/** Finds out what will not work for a VM, without changing anything. */
+/**
+ * Returns the features that will not work for a VM, without changing anything. Fails like `findVm` and `readHardware`.
+ */
 export function findLimitations(context: Context): Async<readonly Limitation[]> {
   const {esxi, settings} = context
   return safeTry(async function* () {
@@ -18,7 +20,10 @@ export function findLimitations(context: Context): Async<readonly Limitation[]> 
   })
 }
 
-/** The edition is only a hint, but the proof would be an attempt to change something. Jobs rely on the fault instead. */
+/**
+ * Guesses from the edition whether the host has the free license. Only a write could prove it, so jobs rely on the
+ * API's fault instead.
+ */
 async function hasFreeLicense(esxi: Esxi): Promise<boolean> {
   const read = await esxi.manager('licenseManager').andThen((manager) => esxi.properties(manager, ['licenses']))
   const licenses = read.unwrapOr(undefined)?.get('licenses')?.all() ?? []
@@ -34,7 +39,7 @@ function ofFreeLicense({isRunning}: Vm): Limitation[] {
     text: `${FREE_LICENSE}, so ${consequence}`,
     remedy,
   })
-  const offOnly = 'Shut it down for its backups, or set backup: false'
+  const offOnly = 'Shut the VM down for its backups, or set backup: false'
   return [
     ...(isRunning ? [limitation('backup', 'a running VM cannot be backed up', offOnly)] : []),
     limitation('power', 'start and stop do not work', 'Use the ESXi Host Client. Backups work while the VM is off'),

@@ -12,7 +12,9 @@ const PREFIX = 'homelab-update-'
 const NAME = /^homelab-update-(\d{8}-\d{6}-[\da-z]{4})$/
 const WITHOUT_SNAPSHOT = 'To update without a rollback point, set snapshot: false in update'
 
-/** Undoes updates with snapshots. They have no memory, so the guest boots after a rollback. */
+/**
+ * Returns rollback points based on ESXi snapshots. The snapshots exclude memory, so the guest boots after a rollback.
+ */
 export function rollbackPoints(context: Context): Undoer {
   const {esxi, settings} = context
   const withSnapshots = async <T>(work: (vm: Vm, snapshots: readonly VmSnapshot[]) => Async<T>) =>

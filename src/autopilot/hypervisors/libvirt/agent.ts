@@ -11,8 +11,8 @@ const SCRIPT_MS = 120_000
 const PAUSE_MS = 250
 
 /**
- * The script of a health check may contain a token, so virsh reads the request from stdin and gets no folder for its history.
- * In this mode, it repeats its input, and its exit code does not tell whether the command has failed.
+ * Runs virsh with the request on stdin and without a history file, because the script of a health check may contain a
+ * token. In this mode, virsh echoes its input, and its exit code does not show whether the command failed.
  */
 const SESSION = 'export XDG_CACHE_HOME=/dev/null; virsh 2>&1 || :'
 

@@ -4,12 +4,12 @@ import {isWithin} from '../../programs/paths.js'
 import {AGENT_CHANNEL} from './definition.js'
 import {attribute, childrenOf, find, findAll} from './xml.js'
 
-/** Where distributions install firmware. Users cannot write there, and it has no secrets. */
+/** The folders where distributions install firmware. Users cannot write to them, and they contain no secrets. */
 const FIRMWARE_FOLDERS = ['/usr/share', '/usr/lib', '/nix/store', '/run/libvirt/nix-ovmf']
-/** The built-in generator has no path. */
+/** Matches the allowed sources of a random number generator. The built-in generator has no path. */
 const RANDOM_SOURCE = /^(?:\/dev\/u?random)?$/
 
-/** What a new guest may use on its host. None of it comes from the backup. */
+/** The host resources that a new guest may use. None of these values come from the backup. */
 export interface Allowance {
   /** The folder with the files of the guest. */
   readonly folder: string
@@ -19,7 +19,10 @@ export interface Allowance {
   readonly isIsolated: boolean
 }
 
-/** `contents` allows an element with everything in it. Otherwise, each child needs its own rule. */
+/**
+ * The rule for one XML element. `contents` allows the element with everything in it. Otherwise, each child needs its
+ * own rule.
+ */
 type Rule = 'contents' | ((element: Element, allowance: Allowance) => boolean)
 
 const always: Rule = () => true
@@ -65,7 +68,7 @@ const RULES = new Map<string, Rule>([
     (nvram, allowance) => isOwn(nvram.textContent, allowance) && isFirmware(attribute(nvram, 'template'), allowance),
   ],
 
-  // The emulator of a backup is always replaced, so this one is the host's choice.
+  // The emulator element is safe, because the emulator in a backup is always replaced by the host's.
   ...rules('devices/', always, 'emulator controller memballoon video tpm'),
   ...rules('devices/', 'contents', 'panic hub sound iommu'),
   ['devices/disk', ofType('file')],
@@ -93,7 +96,7 @@ const RULES = new Map<string, Rule>([
     (source, allowance) => isOwn(attribute(source, 'path'), allowance),
     'serial/source console/source',
   ),
-  // Without a source, libvirt keeps the socket to itself.
+  // The guest agent's channel is safe without a source, because libvirt then keeps its socket private.
   [
     'devices/channel',
     (channel) => hasType(channel, 'unix') && attribute(find(channel, 'target'), 'name') === AGENT_CHANNEL,
@@ -108,7 +111,7 @@ const RULES = new Map<string, Rule>([
   ['devices/graphics/listen', (listen) => attribute(listen, 'address') === '127.0.0.1'],
 ])
 
-/** Children that every device may have. They describe only the guest's side. */
+/** Matches the child elements that every device may have, because they describe only the guest's side. */
 const DEVICE_DETAIL = /^devices\/[^/]+\/(?:address|alias|boot)$/
 
 /** Returns the outermost elements of a definition that are not known to be harmless. */

@@ -17,7 +17,7 @@ const MAX_LINKS = 16
 
 /** A regular file in a backup. */
 export interface ArchivedFile {
-  /** Its position in the archive. Unlike its path, this is safe to use in a file name. */
+  /** The file's position in the archive. Unlike its path, this is safe to use in a file name. */
   readonly number: number
   readonly qcow2: Qcow2Header | undefined
 }
@@ -27,7 +27,7 @@ export interface ArchivedImage extends ArchivedFile {
   readonly format: 'qcow2' | 'raw'
 }
 
-/** What one pass over the tar archive of a domain has found. Nothing in it can be trusted. */
+/** The contents of a VM's tar archive, collected in one pass. All of this data is untrusted. */
 export class DomainArchive {
   readonly files = new Map<string, ArchivedFile>()
   /** The paths of all entries. */
@@ -70,7 +70,7 @@ export class DomainArchive {
     return found.asyncAndThen(parseDomain)
   }
 
-  /** Follows the links at a path, within the archive only. */
+  /** Resolves the symbolic links at a path, within the archive only. */
   resolve(path: string): string {
     let resolved = path
     for (let count = 0; count < MAX_LINKS; count++) resolved = this.#links.get(resolved) ?? resolved
@@ -81,7 +81,7 @@ export class DomainArchive {
   chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
     const chain: ArchivedImage[] = []
     const pending = [...images]
-    // The loop also visits the backing images that it adds.
+    // Adding backing images during the iteration is intended: the loop then visits them too.
     for (const image of pending) {
       const found = this.#image(image)
       if (found.isErr()) return err(found.error)
@@ -110,10 +110,10 @@ export class DomainArchive {
   }
 }
 
-/** Returns the failure for a backup that the autopilot cannot have made in this way. */
+/** Returns the failure for a backup whose structure the autopilot would never have produced. */
 export function unusable(reason: string): Failure {
   return failure('refused', `cannot restore the backup: ${reason}`, {
-    hint: 'The backup may have been tampered with. To inspect it: --to DIR',
+    hint: 'The backup may have been tampered with. To inspect it, restore it with --to DIR',
   })
 }
 
@@ -123,7 +123,10 @@ export function unsupported(reason: string): Failure {
   })
 }
 
-/** Returns a reader of all data of an entry that also fills `start` with the first bytes of the file. Holes stay zero. */
+/**
+ * Wraps the reader of a tar entry so that it also copies the first bytes of the file into `start`. Sparse holes stay
+ * zero.
+ */
 function copyingStart(entry: TarEntry, take: Take, start: Buffer): Take {
   return async function* () {
     for (const [offset, length] of extentsOf(entry)) {

@@ -13,13 +13,16 @@ import {addOverlays, isBackupOverlay, isOverlay, mergeOverlays} from './overlays
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {attribute, textAt} from './xml.js'
 
-/** $1: the domain, $2: the file. */
+/** Shell script that saves the definition of the domain $1 to the file $2. */
 export const SAVE_DEFINITION =
   'virsh dumpxml --domain "$1" --inactive --security-info >"$2.new" && mv -- "$2.new" "$2" || { rm -f -- "$2.new"; exit 1; }'
 
 interface Inventory {
   readonly uuid: string
-  /** The definition comes first. The UEFI variables and the TPM state follow, because they are not frozen. */
+  /**
+   * The files to back up. The definition comes first, then the UEFI variables and the TPM state, because those are not
+   * frozen.
+   */
   readonly paths: readonly string[]
   readonly leftOut: readonly LeftOut[]
 }
@@ -30,7 +33,8 @@ export function takeInventory(service: ServiceSettings, domain: Domain): Async<I
   return safeTry(async function* () {
     const current = yield* domain.current()
     const isActive = attribute(current, 'id') !== undefined
-    // Devices may have been plugged in for this session only, or added for the next one.
+    // Inspect both the running and the persistent definition: a device may be attached only now, or only from the next
+    // start.
     const definitions = isActive ? [current, yield* domain.persistent()] : [current]
     const disks = definitions.flatMap((definition) => disksOf(definition))
     const images: string[] = []
@@ -81,7 +85,7 @@ export const domainFiles: ServiceFiles = {
   thaw: async (service, programs) => thaw(domainOf(service, programs)),
 }
 
-/** Returns the capturer of a domain. It names everything that the files do not cover as a left-out component. */
+/** Returns the capturer of a domain. Everything that its files do not cover is reported as an excluded component. */
 export function domainCapturer(service: ServiceSettings, autopilot: Autopilot): Capturer {
   const domain = domainOf(service, autopilot.programs)
   return {
@@ -105,10 +109,12 @@ function componentsOf(files: readonly Component[], inventory: Inventory, {earlie
   const saved = files.flatMap((component): Component[] => {
     if (component.name === definition) return [{...component, identity: inventory.uuid}]
     if (!isOverlay(component.name)) return [component]
-    // The overlay of an update is merged after a few days, and no data is lost then.
+    // The overlay of an update may disappear without a finding, because it is merged after a few days without losing
+    // data.
     return component.leftOut === undefined ? [{...component, mayBeEmpty: true}] : []
   })
-  // Older versions recorded neither the UUID nor the devices of the host. A device that they did not list is not a new gap.
+  // Older versions of homelab recorded neither the UUID nor host devices. After an upgrade, do not report such devices
+  // as newly excluded.
   const recorded = earlier[0]?.components?.find(({name}) => name === definition)
   const followsOlderVersion = recorded !== undefined && recorded.identity === undefined
   const leftOut = inventory.leftOut.map(({belongsToHost, ...component}): Component =>

@@ -15,13 +15,13 @@ export const AGENT_CHANNEL = 'org.qemu.guest_agent.0'
 
 export interface Image {
   readonly path: string
-  /** As QEMU names it: `raw`, `qcow2` and so on. */
+  /** The image format as QEMU names it: `raw`, `qcow2` and so on. */
   readonly format: string
 }
 
 export interface Disk {
   readonly element: Element
-  /** `vda` */
+  /** The device name in the guest, such as `vda`. */
   readonly target: string
   /** The image that is written to, followed by its backing images. Empty if the disk is not a file. */
   readonly images: readonly Image[]
@@ -68,7 +68,8 @@ function readDisk(element: Element): Disk {
   return {
     element,
     target: attribute(find(element, 'target'), 'dev') ?? '',
-    // A chain that continues on a block device or a server is of no use without it.
+    // Omit all images of a chain that continues on a block device or a server, because they are useless without that
+    // base.
     images: find(layer, 'source') === undefined ? images : [],
     isOpenEnded: layer === undefined,
     isReadOnly: find(element, 'readonly') !== undefined,
@@ -95,7 +96,10 @@ export function nvramOf(domain: Element): Image | undefined {
   return path === '' ? undefined : {path: posix.resolve('/', path), format: attribute(nvram, 'format') ?? 'raw'}
 }
 
-/** Older versions of libvirt name the file of an automatically chosen firmware only while the domain runs. Empty if there is none. */
+/**
+ * Returns the default path of the UEFI variables, or an empty string. For automatically chosen firmware, older versions
+ * of libvirt name that file only while the domain runs.
+ */
 function defaultNvramOf(domain: Element): string {
   const isUefi = attribute(find(domain, 'os'), 'firmware') === 'efi'
   const isStateless = attribute(find(domain, 'os/loader'), 'stateless') === 'yes'

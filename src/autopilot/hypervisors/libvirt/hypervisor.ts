@@ -7,7 +7,10 @@ import {hostUpdater} from '../../updates/hosts.js'
 import {domainCapturer} from './capture.js'
 import {domainOf} from './virsh.js'
 
-/** $1: the domain. It has five minutes to shut down. A guest that is still booting misses the request, so that is repeated. */
+/**
+ * Shell scripts that start and stop the domain $1. A shutdown may take five minutes. The request is repeated, because a
+ * guest that is still booting misses it.
+ */
 const POWER = {
   start: 'state=$(virsh domstate --domain "$1") || exit; [ "$state" = running ] || virsh start --domain "$1"',
   stop: `seconds=0
@@ -19,7 +22,10 @@ while state=$(virsh domstate --domain "$1") || exit; [ "$state" != 'shut off' ];
 done`,
 }
 
-/** Returns the driver for one libvirt domain. Most commands need only a small part of it, so the rest is loaded on demand. */
+/**
+ * Returns the driver for one libvirt domain. Most commands need only a little of the driver, so the rest is loaded on
+ * demand.
+ */
 export function libvirtGuest(service: ServiceSettings, autopilot: Autopilot): Hypervisor {
   const domain = domainOf(service, autopilot.programs)
   const restorer = () =>

@@ -20,12 +20,16 @@ import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
 const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
-/** $1: the file. An undo has none if the domain did not exist before the restore. */
+/**
+ * Shell script that defines a domain from the file $1, if it exists. An undo has no such file if the domain did not
+ * exist before the restore.
+ */
 const DEFINE = '[ ! -e "$1" ] || { virsh define "$1" && rm -f -- "$1"; }'
 
 /**
- * Returns the restorer that writes the files of a domain to a folder, or over the originals. The definition is restored like any
- * other file and then passed to libvirt. The present one is written to the same path before, so that `--undo` brings it back.
+ * Returns the restorer that writes the files of a domain to a folder, or over the originals. The definition is restored
+ * like any other file and then passed to libvirt. The current definition is first saved to the same path, so that
+ * `--undo` brings it back.
  */
 export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
   const domain = domainOf(service, autopilot.programs)
@@ -34,15 +38,16 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
   function restorerFor(archive: DomainArchive | undefined, isUndo = false): Restorer {
     const files: ServiceFiles = {
       ...domainFiles,
-      // A restore asks for the folders after it has read the whole backup once.
+      // `archive` is set by now, because a restore asks for the folders only after it has read the whole backup once.
       restorable: async () => restorablePaths(service, domain, archive ?? new DomainArchive()),
       foreignHint: ({name}) =>
-        `If its disks belong there, add the folder to backup_paths of ${name}. To inspect the backup: --to DIR`,
+        `If its disks belong there, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
       beforeRestore: async () =>
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
           yield* checkOff(service, domain)
-          // An interrupted undo may already have put the earlier definition there.
+          // Do not overwrite the definition file during an undo: an interrupted undo may already have put the earlier
+          // definition there.
           if (isUndo && (yield* domain.host.firstExisting([file])) !== undefined) return ok()
           return domain.host.shell(SAVE_DEFINITION, [domain.name, file]).map(() => undefined)
         }),
@@ -75,7 +80,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
   }
 }
 
-/** A domain that was undefined may have left its disks behind. */
+/** True if a restore would overwrite existing data. Even a deleted domain may have left its disks behind. */
 function overwritesData(domain: Domain, {backup: {components}}: RestoreRequest): Async<boolean> {
   return safeTry(async function* () {
     if (components === undefined || (yield* domain.exists())) return ok(true)
@@ -90,16 +95,21 @@ function inspected({stream}: Payload, archive: DomainArchive): Payload {
   return {stream: {format: stream.format, read}}
 }
 
-/** Fails with `refused` unless the domain is off and has no saved memory, which would not match other disks. */
+/**
+ * Fails with `refused` unless the domain is off and has no saved memory state, which would not match the restored
+ * disks.
+ */
 function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
   const action = `cannot replace the disks of ${name}`
   return safeTry(async function* () {
     const state = yield* domain.state()
     if (state !== SHUT_OFF)
-      return fail('refused', `${action}: it is ${state}`, {hint: `Shut it down first: homelab autopilot stop ${name}`})
+      return fail('refused', `${action}: it is ${state}`, {
+        hint: `Shut the VM down first: homelab autopilot stop ${name}`,
+      })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
     return fail('refused', `${action}: libvirt has saved its memory`, {
-      hint: 'Start it and shut it down, or discard the memory with virsh managedsave-remove',
+      hint: 'Start the VM and shut it down, or discard the memory with virsh managedsave-remove',
     })
   })
 }
@@ -108,7 +118,10 @@ function imagesOf(definition: Element | undefined): string[] {
   return (definition === undefined ? [] : disksOf(definition)).flatMap(({images}) => images.map(({path}) => path))
 }
 
-/** An overlay of the autopilot is merged later, so the image below it counts as written too. */
+/**
+ * Returns the disk images that a domain writes to. The image below an overlay of the autopilot counts too, because the
+ * overlay is merged into it later.
+ */
 function writtenImages(definition: Element): string[] {
   const writable = disksOf(definition).filter(({isReadOnly}) => !isReadOnly)
   return writable.flatMap(({images}) => images.find(({path}) => !isOverlay(path))?.path ?? [])
@@ -133,7 +146,7 @@ function restorablePaths(service: ServiceSettings, domain: Domain, archive: Doma
   })
 }
 
-/** Unlike a backup, a restore must also work if images are missing or damaged. */
+/** Returns the files of a domain, and tolerates missing or damaged images, because a restore must work even then. */
 async function filesOf({host}: Domain, definition: Element): Promise<readonly string[]> {
   const paths = [...imagesOf(definition), ...tpmCandidates(definition), nvramOf(definition)?.path]
   for (const disk of disksOf(definition))
@@ -172,7 +185,7 @@ function checkIdentity({name}: Domain, present: Element | undefined, archive: Do
       return err({...unusable(`it is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
     if (present === undefined || textAt(present, 'uuid') === textAt(saved, 'uuid')) return ok()
     return fail('refused', `cannot overwrite ${name}: the backup is of an earlier VM with the same name`, {
-      hint: 'Use --as NAME, or delete the present VM first',
+      hint: 'Use --as NAME, or delete the current VM first',
     })
   })
 }

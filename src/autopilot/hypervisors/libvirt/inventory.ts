@@ -25,7 +25,7 @@ export interface HostImage extends Image {
 /** The files besides the disks in which a domain keeps its state. They are created at its first start. */
 export interface FirmwareState {
   readonly nvram: string | undefined
-  /** A folder or a file. */
+  /** The folder or file with the TPM state. */
   readonly tpm: string | undefined
 }
 
@@ -42,7 +42,10 @@ export function chainOf(host: LibvirtHost, {images, isOpenEnded}: Disk): Async<H
   })
 }
 
-/** The format is never probed, because a guest can write a qcow2 header that names any file of the host to its raw disk. */
+/**
+ * Inspects a disk image with its declared format. The format is never probed, because a guest could write a qcow2
+ * header to its raw disk that names any file of the host.
+ */
 function inspect(host: LibvirtHost, {format, path}: Image, withBacking: boolean): Async<HostImage[]> {
   const args = ['-f', format, ...(withBacking ? ['--backing-chain'] : []), path]
   const parse = Result.fromThrowable(
@@ -64,6 +67,7 @@ function inspect(host: LibvirtHost, {format, path}: Image, withBacking: boolean)
     )
 }
 
+/** Returns the existing paths of a domain's UEFI variables and TPM state. Fails with `task-failed` or `unreachable`. */
 export function firmwareStateOf(host: LibvirtHost, domain: Element): Async<FirmwareState> {
   const existing = (paths: readonly string[]): Async<string | undefined> =>
     paths.length === 0 ? okAsync(undefined) : host.firstExisting(paths)

@@ -20,7 +20,7 @@ export function domainLimitations(domain: Domain): Async<Limitation[]> {
       limitations.push({
         feature: 'backup',
         text: 'no disk of the VM is an image file',
-        remedy: 'Back up its data from inside the VM',
+        remedy: 'Back up the data from inside the VM',
       })
     for (const disk of disks) {
       const chain = yield* chainOf(domain.host, disk)
@@ -29,7 +29,7 @@ export function domainLimitations(domain: Domain): Async<Limitation[]> {
       limitations.push({
         feature: 'restore-test',
         text: `restore tests and --as do not work, because disk ${disk.target} is encrypted, has a data file, or is neither raw nor qcow2`,
-        remedy: 'Convert it with qemu-img convert, or turn off restore tests for this service',
+        remedy: 'Convert the disk with qemu-img convert, or turn off restore tests for this service',
       })
     }
 

@@ -23,7 +23,7 @@ import {append, attribute, childrenOf, find, findAll, remove, removeAll} from '.
 const TPM_FILE = /^(?:tpm2\/|tpm1\.2\/)?tpm2?-\d\d\.[a-z]+$/
 export const CONSOLE_LOG = 'console.log'
 
-/** A new guest, as far as it does not depend on the backup. */
+/** The properties of a new guest that do not come from the backup. */
 export interface NewGuest extends Allowance {
   readonly name: string
   readonly uuid: string
@@ -45,9 +45,9 @@ export interface FileMove {
 export interface Conversion {
   /** Backing images come before the images that are based on them. */
   readonly moves: readonly FileMove[]
-  /** The components of the original that were not in the backup. */
+  /** The components of the original VM that are not in the backup. */
   readonly lacks: readonly string[]
-  /** The other settings that were removed. */
+  /** The settings that were removed from the definition, apart from those in `lacks`. */
   readonly removed: readonly string[]
 }
 
@@ -112,7 +112,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
       disk.element,
       chain.value.map((archived) => imageOf(archived)),
     )
-    // The I/O threads of the original are not allowed.
+    // Detach the disk from its I/O thread, because the new guest does not get the original's I/O threads.
     find(disk.element, 'driver')?.removeAttribute('iothread')
   }
 
@@ -124,7 +124,9 @@ function moveOf({format, number, qcow2}: ArchivedImage, path: string, below: Ima
   return needsRebase ? {number, path, rebase: {to: below}} : {number, path}
 }
 
-/** Without saved variables, libvirt creates them from the template. */
+/**
+ * Gives the new guest the UEFI variables from the backup. If there are none, libvirt creates them from the template.
+ */
 function moveNvram(definition: Element, archive: DomainArchive, {folder}: NewGuest): Result<FileMove[], Failure> {
   const saved = nvramOf(definition)
   const element = find(definition, 'os/nvram') ?? (saved && append(find(definition, 'os')!, 'nvram'))
@@ -163,7 +165,7 @@ function replaceIdentity(definition: Element, {emulator, isIsolated, name, uuid}
   if (hasGenerationId) append(definition, 'genid')
   if (emulator !== undefined) append(devicesOf(definition), 'emulator', {}, emulator)
   for (const loader of findAll(definition, 'os/loader')) if (loader.textContent) loader.setAttribute('readonly', 'yes')
-  // With the defaults, a guest that crashes or powers off stays off, and writes no core dump.
+  // Use libvirt's default actions, so that a guest that crashes or powers off stays off and writes no core dump.
   removeAll(definition, 'on_poweroff', 'on_crash')
   if (isIsolated) removeAll(definition, 'title', 'description', 'metadata')
 }
@@ -189,7 +191,7 @@ function replaceConnections(definition: Element, {folder, isIsolated}: NewGuest)
   }
 }
 
-/** UEFI firmware writes to the serial port by itself. SeaBIOS has to be asked. */
+/** Makes SeaBIOS print to the serial console. UEFI firmware does that by default. */
 function showBiosOnConsole(definition: Element): void {
   const os = find(definition, 'os')
   const isPc = ['x86_64', 'i686'].includes(attribute(find(os, 'type'), 'arch') ?? '')

@@ -17,32 +17,35 @@ import {convertDefinition, type Conversion, type FileMove, type NewGuest} from '
 import type {Domain, LibvirtHost} from './virsh.js'
 import {append, attribute, find, parseDomain, remove, textAt} from './xml.js'
 
-// A new guest is first defined without devices and with a mark, and gets its files afterwards. That reserves its name, and lets
-// a later run find everything that a killed restore has left behind. A test guest keeps its mark.
+// A new guest is first defined without devices and with a marker, and gets its files afterwards. That reserves its
+// name, and lets a later run find the leftovers of a killed restore. A test guest keeps its marker.
 
 const MARK_NAMESPACE = 'urn:homelab:restore'
 const PLACEHOLDER = `<domain type="qemu"><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`
 const DEFAULT_IMAGES = '/var/lib/libvirt/images'
-/** A full disk would pause all VMs on it, so this much stays free. */
+/** Disk space that must stay free, because a full disk would pause all VMs on it. */
 const RESERVE_BYTES = 2 ** 28
 
 /** $1: the folder. Prints the free blocks of its file system and their size, unless the folder is in use. */
 const PROBE_FOLDER = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || { echo used; exit; }
 stat -f -c '%a %S %b' -- "\${1%/*}/"`
-/** $1: the extracted file, $2: its final path. QEMU and swtpm run as other users, to which libvirt gives the files. */
+/**
+ * Shell script that moves the extracted file $1 to its final path $2. QEMU and swtpm run as other users, to whom
+ * libvirt gives the files.
+ */
 const MOVE = '(umask 066 && mkdir -p -- "${2%/*}") && mv -T -- "$1" "$2"'
 
 export interface Mark {
   readonly folder: string
-  /** The run of a restore test. Absent for the incomplete result of a restore. */
+  /** The run ID of the restore test that owns the guest. Absent if the guest is left from an incomplete restore. */
   readonly run?: string | undefined
 }
 
-/** Returns the mark of a guest that the autopilot may delete. */
+/** Returns the marker that allows the autopilot to delete a guest, if the guest has one. */
 export function markOf(definition: Element): Mark | undefined {
   const mark = markElements(definition)[0]
   const folder = attribute(mark, 'folder')
-  // A VM that was renamed belongs to the user.
+  // A VM that was renamed now belongs to the user, and must not be deleted.
   if (folder === undefined || posix.basename(folder) !== textAt(definition, 'name')) return undefined
   return {folder, run: attribute(mark, 'run')}
 }
@@ -58,7 +61,10 @@ function addMark(definition: Element, {folder, run}: Mark): void {
   ;(find(definition, 'metadata') ?? append(definition, 'metadata')).appendChild(mark)
 }
 
-/** Chooses the identity and the folders of a new guest from the config file and the host. Changes nothing. */
+/**
+ * Chooses the identity and the folders of a new guest from the config file and the host. Changes nothing. Fails with
+ * `task-failed` or `unreachable`.
+ */
 export function planGuest(
   service: ServiceSettings,
   original: Domain,
@@ -183,7 +189,10 @@ export function checkAllowed(
     })
 }
 
-/** Deletes a guest with all its files, if it exists and has a mark. The definition goes last, so that this can be repeated. */
+/**
+ * Deletes a guest with all its files, if it exists and has the autopilot's marker. The definition goes last, so that an
+ * interrupted deletion can be repeated. Fails with `task-failed` or `unreachable`.
+ */
 export function deleteGuest(host: LibvirtHost, name: string): Async<void> {
   const domain = host.domain(name)
   return safeTry(async function* () {

@@ -15,21 +15,31 @@ import {textAt} from './xml.js'
 
 const BACKUP_SUFFIX = '.homelab'
 const UPDATE_SUFFIX = /\.homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
-/** The same names as a pattern. These files leave the backups when they are merged, which is not a loss. */
+/**
+ * Glob pattern for the overlays of updates. They disappear from the backups when they are merged, which is not a loss.
+ */
 export const UPDATE_OVERLAYS = '*.homelab-????????-??????-????'
 
-/** $1: the domain, $2: the disk, $3: the overlay, others: options. A killed attempt may have left its job running. */
+/**
+ * Shell script that merges the overlay $3 into disk $2 of the running domain $1; further arguments are options. It
+ * first aborts any job that a killed attempt left running.
+ */
 const COMMIT_LIVE = `domain=$1 disk=$2 overlay=$3; shift 3
 virsh blockjob --domain "$domain" "$disk" --abort >/dev/null 2>&1
 virsh blockcommit --domain "$domain" "$disk" --shallow --wait "$@" && rm -f -- "$overlay"`
-/** $1: the overlay, $2 and $3: the image below and its format, $4: the overlay above, if there is one. */
+/**
+ * Shell script that merges the overlay $1 of a stopped domain into the image $2 with the format $3. $4 is the overlay
+ * above it, if any.
+ */
 const COMMIT_OFFLINE = `qemu-img commit -q -d -f qcow2 "$1" || exit
 [ -z "$4" ] || qemu-img rebase -u -f qcow2 -b "$2" -F "$3" "$4"`
-/** With the guest agent, the file systems are in a consistent state. */
+/**
+ * Shell script that takes a disk snapshot. If the guest agent is available, it first makes the filesystems consistent.
+ */
 const SNAPSHOT = `set -- snapshot-create-as --disk-only --atomic --no-metadata "$@"
 virsh "$@" --quiesce 2>/dev/null || virsh "$@"`
 
-/** Returns the run of an update's overlay. */
+/** Returns the ID of the update run that created an overlay. */
 export function runOfOverlay(path: string): string | undefined {
   return UPDATE_SUFFIX.exec(path)?.[1]
 }
@@ -52,7 +62,7 @@ export function stateFile(domain: Element, run: string): string {
   return `${CONFIG_FOLDER}/${textAt(domain, 'uuid')}.homelab-${run}`
 }
 
-/** Returns the runs that have a state file. */
+/** Returns the IDs of the update runs that have a state file. Fails with `task-failed` or `unreachable`. */
 export function savedRuns({host}: Domain, definition: Element): Async<string[]> {
   const script = String.raw`for file in "$1"*; do [ ! -e "$file" ] || printf '%s\n' "$file"; done`
   return host
@@ -60,7 +70,10 @@ export function savedRuns({host}: Domain, definition: Element): Async<string[]> 
     .map((text) => text.split('\n').flatMap((file) => runOfOverlay(file) ?? []))
 }
 
-/** Redirects the writes to all image files at the same moment. Without `run`, the overlays are those of a backup. */
+/**
+ * Adds an overlay to every image file of a domain at the same moment. Without `run`, the overlays are for a backup.
+ * Fails with `task-failed` or `unreachable`.
+ */
 export function addOverlays(domain: Domain, run?: string): Async<unknown> {
   return safeTry(async function* () {
     const overlays: string[] = []
@@ -78,8 +91,8 @@ export function addOverlays(domain: Domain, run?: string): Async<unknown> {
 }
 
 /**
- * Returns the images of a disk from the top down to the first one that is not an overlay of the autopilot. Overlays below an
- * external snapshot of the user are left alone, because that snapshot refers to them.
+ * Returns the images of a disk from the top down to the first one that is not an overlay of the autopilot. Overlays
+ * below an external snapshot of the user are left alone, because that snapshot refers to them. Fails like `chainOf`.
  */
 export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[]; chain: Image[]}> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')
@@ -89,7 +102,10 @@ export function ownLayers(domain: Domain, disk: Disk): Async<{overlays: Image[];
   })
 }
 
-/** Merges all overlays that no rollback point needs. The domain keeps its power state. Can be repeated after a kill. */
+/**
+ * Merges all overlays that no rollback point needs. The domain keeps its power state. Can be repeated after a kill.
+ * Fails with `task-failed` or `unreachable`.
+ */
 export function mergeOverlays(domain: Domain): Async<void> {
   return safeTry(async function* () {
     const definition = yield* domain.current()

@@ -11,7 +11,10 @@ import type {NewGuest} from './new-definition.js'
 import {checkGuest, createGuest, planGuest} from './new-guest.js'
 import {domainOf} from './virsh.js'
 
-/** The name also names a folder. virsh would take a number for the ID of another domain. */
+/**
+ * Matches valid names for a new VM. The name is also used for a folder, and must not be a number, which virsh would
+ * take for a domain ID.
+ */
 const VALID_NAME = /^(?!\d+$)\w[\w.+-]{0,99}$/
 
 /** Restores a domain as a new guest, over the original, or to a folder. A deleted domain comes back as it was by default. */
@@ -53,7 +56,8 @@ export function domainRestorer(
     return safeTry(async function* () {
       if (restored !== undefined) return ok(restored)
       if (before !== undefined || (yield* isDeleted(request))) {
-        // If this attempt is killed after it has defined the domain, the next one must not create a second guest.
+        // Record progress first, so that the next attempt does not create a second guest if this one is killed after
+        // defining the domain.
         context.onProgress({before: {wasRunning: false, tasks: []}})
         return files.restore({...request, inPlace: true}, context)
       }

@@ -19,7 +19,7 @@ import {checkAllowed, createGuest, deleteGuest, markOf, planGuest} from './new-g
 import {domainOf, runOfTestGuest, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
-/** Reasons for a failed start that are about the host, not about the backup. */
+/** Matches start errors that are caused by the host, not by the backup. */
 const HOST_FAULT = /cannot allocate memory|out of memory|permission denied|\bkvm\b.*(?:not|fail)|secret not found/i
 
 type Identity = Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name' | 'uuid'>
@@ -88,7 +88,7 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
   }
 }
 
-/** Fails with `no-capacity` instead of making the kernel kill another VM for lack of memory. */
+/** Starts a test VM. Fails with `no-capacity` if memory is short, so that the kernel does not kill another VM. */
 function start(domain: Domain): Async<void> {
   return safeTry(async function* () {
     // libvirt and the kernel both report KiB.
@@ -104,7 +104,10 @@ function start(domain: Domain): Async<void> {
   })
 }
 
-/** A VM also keeps running if it hangs in its boot loader, so a test without a sign of life neither passes nor fails. */
+/**
+ * Watches a test VM boot. A VM stuck in its boot loader keeps running too, so a test without a sign of life neither
+ * passes nor fails.
+ */
 function watch(domain: Domain, folder: string, {timing}: Autopilot, signal: AbortSignal): Async<string> {
   const args = [String(CONSOLE_LENGTH), `${folder}/${CONSOLE_LOG}`]
   const vm = {

@@ -23,15 +23,18 @@ import {find} from './xml.js'
 
 const SNAPSHOT_NAME = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})$/
 
-/** $1: the state file, others: the paths to save. */
+/** Shell script that archives the paths in its arguments to the state file $1. */
 const SAVE_STATE = `file=$1; shift
 tar --create --file="$file.new" --dereference --numeric-owner --absolute-names --files-from=/dev/null "$@" &&
 sync "$file.new" && mv -- "$file.new" "$file"`
-/** $1: the state file, $2: the present TPM state. It is emptied first, because swtpm would read files from after the update. */
+/**
+ * Shell script that extracts the state file $1. It first empties the TPM folder $2, because swtpm would otherwise read
+ * files from after the update.
+ */
 const LOAD_STATE = `tar --list --absolute-names --file="$1" >/dev/null || exit
 [ ! -d "$2" ] || find "$2/" -type f -delete || exit
 tar --extract --file="$1" --overwrite --keep-directory-symlink --preserve-permissions --numeric-owner --absolute-names`
-/** $1: the overlay, $2 and $3: the image below and its format. */
+/** Shell script that replaces the overlay $1 with an empty one on top of the image $2 with the format $3. */
 const EMPTY_OVERLAY = 'qemu-img create -q -f qcow2 -b "$2" -F "$3" "$1.new" && mv -- "$1.new" "$1"'
 
 /** Returns why an update of the domain cannot be rolled back, or undefined if it can. */
@@ -47,8 +50,8 @@ export function rollbackLimitation(definition: Element): Limitation | undefined 
 }
 
 /**
- * libvirt's internal snapshots include the memory, but they need qcow2, and cover neither UEFI variables nor a TPM. QEMU cannot
- * save the state of a passed-through PCI device or of a shared folder.
+ * True if an internal snapshot covers the whole domain. Such snapshots include the memory, but need qcow2, and cover
+ * neither UEFI variables nor a TPM. QEMU cannot save the state of a passed-through PCI device or of a shared folder.
  */
 export function allowsInternalSnapshot(definition: Element): boolean {
   if (['devices/hostdev', 'devices/filesystem'].some((path) => find(definition, path) !== undefined)) return false
@@ -155,7 +158,7 @@ function revertOverlays(domain: Domain, {id, run}: RollbackPoint): Async<void> {
       .flatMap((path) => runOfOverlay(path) ?? [])
       .map((newer) => stateFile(definition, newer))
     yield* host.shell('rm -f -- "$@"', [...discarded, ...newerStates])
-    // Memory that libvirt has saved belongs to the discarded disks.
+    // Force a fresh boot, because any memory state that libvirt has saved belongs to the discarded disks.
     return domain.virsh('start', '--force-boot').map(() => undefined)
   })
 }
@@ -172,7 +175,7 @@ function forget(domain: Domain, {id, run}: RollbackPoint, isInternal: boolean): 
     if (disksOf(definition).some(({images: [top]}) => isBackupOverlay(top?.path ?? '')))
       return fail('locked', `cannot delete the snapshot ${id} while ${domain.name} is being backed up`)
     if (isInternal) return domain.virsh('snapshot-delete', '--snapshotname', id).map(() => undefined)
-    // The state file goes first, because a half-merged image is no rollback point.
+    // Delete the state file first, because a half-merged image must not count as a rollback point.
     yield* deleteStates(domain, definition, [run])
     return mergeOverlays(domain)
   })

@@ -6,11 +6,14 @@ import type {Programs, RemoteHost} from '../../programs/program.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {parseDomain} from './xml.js'
 
-/** virsh translates states and errors unless the locale is C. The files that the scripts create contain a guest's secrets. */
+/**
+ * The start of every libvirt script. It sets the C locale, because virsh translates states and errors, and a private
+ * umask, because the files contain a guest's secrets.
+ */
 const PRELUDE = `export LC_ALL=C; umask 077
 virsh() { command virsh --connect qemu:///system --quiet "$@"; }
 `
-/** A guest agent decides how much it prints. */
+/** Limits the output of a script, because an untrusted guest agent can print any amount. */
 const MAX_OUTPUT_BYTES = 2 ** 24
 
 export const SHUT_OFF = 'shut off'

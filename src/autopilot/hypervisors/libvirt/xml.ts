@@ -8,7 +8,7 @@ export function parseDomain(text: string): Async<Element> {
   async function parse(): Promise<Element> {
     const {DOMParser, onErrorStopParsing} = await import('@xmldom/xmldom')
     const {doctype, documentElement} = new DOMParser({onError: onErrorStopParsing}).parseFromString(text, 'text/xml')
-    // libvirt would expand entities that this parser does not see.
+    // Reject a DOCTYPE, because libvirt would expand entities that this parser does not see.
     if (doctype !== null) throw new Error('it has a DOCTYPE')
     if (documentElement?.nodeName !== 'domain') throw new Error('its root element is not <domain>')
     return documentElement

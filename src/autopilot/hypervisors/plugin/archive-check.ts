@@ -10,7 +10,7 @@ export class ArchiveCheck {
   /** The size of the stream so far. */
   bytes = 0
   readonly #splitter = new TarSplitter()
-  /** The paths of the components for which no data has arrived yet, with their names. */
+  /** The names of the components for which no data has arrived yet, by path. */
   readonly #missing: Map<string, string>
   #hasData = false
   #hasEnded = false
@@ -40,7 +40,7 @@ export class ArchiveCheck {
     if (this.bytes === 0) return 'nothing was written to the pipe'
     if (this.#splitter.defect !== undefined) return `it is not an uncompressed tar archive (${this.#splitter.defect})`
     if (!this.#splitter.isComplete) return 'its end is missing'
-    // tar stops extracting at the first end marker.
+    // Data after the first end marker would be lost, because tar stops extracting there.
     if (this.#continuesAfterEnd) return 'it consists of several tar archives'
     if (this.#missing.size > 0) return `it has no data for ${[...this.#missing.values()].join(', ')}`
     return this.#hasData ? undefined : 'it contains no data'

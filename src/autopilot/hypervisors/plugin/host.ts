@@ -58,7 +58,10 @@ export class PluginHost {
     return new ResultAsync(this.programs.finish(Promise.resolve(work(host))))
   }
 
-  /** @param movedBytes counts the data of a transfer */
+  /**
+   * Calls one action of the plugin.
+   * @param movedBytes counts the data of a transfer
+   */
   call<A extends Action>(action: A, fields: object = {}, movedBytes?: () => number): Async<Response<A>> {
     const call = {request: {action, ...fields}, keys: RESPONSES[action], ...(movedBytes && {movedBytes})}
     return new ResultAsync(callPlugin(this.plugin, call, this.programs))
@@ -104,7 +107,7 @@ export class PluginHost {
     return this.call('components', {guest}).map(({components}) => components as Component[])
   }
 
-  /** Does nothing if the guest is in the wanted state. */
+  /** Starts or stops a guest, unless it is already in that state. */
   power(guest: string, change: PowerChange): Async<void> {
     const wanted = change === 'start' ? 'running' : 'stopped'
     return this.state(guest).andThen((before) => {
@@ -124,7 +127,7 @@ export class PluginHost {
       })
   }
 
-  /** Does nothing if the guest does not exist. */
+  /** Deletes a guest, if it exists. */
   delete(guest: string): Async<void> {
     const exists = () => this.guests().map((guests) => guests.includes(guest))
     return exists().andThen((existed) => {

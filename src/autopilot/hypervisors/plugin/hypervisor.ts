@@ -14,7 +14,7 @@ import {planRestore, restoreGuest} from './restorer.js'
 import {pluginSandbox} from './sandbox.js'
 import {pluginSnapshots} from './snapshots.js'
 
-/** What a plugin cannot do without the actions of each feature, and how to do without it. */
+/** For each optional plugin feature: what does not work without it, and the workaround. */
 const LIMITATIONS = [
   {feature: 'backup', purpose: 'back up guests', remedy: 'Set backup to false'},
   {feature: 'power', purpose: 'start and stop guests', remedy: 'Use the tools of the hypervisor'},

@@ -76,7 +76,7 @@ export function restoreGuest(subject: PluginGuest, request: RestoreRequest, cont
     if (inPlace && !isPartial && request.isResumed && context.isScheduled)
       return err(await abandon(subject, wasRunning))
 
-    // If the staged guest is gone, it may have been renamed or deleted. Only a new import is right in both cases.
+    // Import again if the staged guest is gone, because it may have been either renamed or deleted.
     const isStaged = staged !== undefined && guests.includes(staged) && staged.startsWith(stagedPrefix(name))
     const imported = isStaged
       ? staged
@@ -115,7 +115,7 @@ function finish(
     .andThen(() => dropReplaced(subject, request, staged, restored))
 }
 
-/** A deleted guest comes back under its own name. */
+/** Returns the name of the restored guest. A deleted guest gets its original name back. */
 function nameFor(guest: string, {as, inPlace}: RestoreRequest, guests: readonly string[]): string {
   return as ?? (inPlace || !guests.includes(guest) ? guest : `${guest}-restored`)
 }

@@ -11,7 +11,7 @@ import {importGuest} from './transfer.js'
 const TEST_GUEST = new RegExp(String.raw`^${TEMPORARY_GUEST.test}(\d{8}-\d{6}-[0-9a-z]{4})-[0-9a-f]{8}$`)
 const NO_PROGRAMS = 'a plugin cannot run programs in it'
 
-/** Returns eight hex digits that stand for a text in the name of a guest. Hypervisors limit the length of names. */
+/** Returns an eight-digit hash of a text for use in a guest's name, because hypervisors limit the length of names. */
 export function shortHash(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 8)
 }
@@ -41,7 +41,10 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
   }
 }
 
-/** Isolating, starting and watching are one action, so that a plugin that ignores a flag cannot boot the guest with its network. */
+/**
+ * Returns the handle for a test guest. Isolating, starting and watching are one plugin action, so that a plugin that
+ * ignores a flag cannot boot the guest with its network.
+ */
 function testGuest(host: PluginHost, guest: string): TestGuest {
   return {
     name: guest,

@@ -20,7 +20,8 @@ export function pluginSnapshots(host: PluginHost, guest: string): Undoer {
         yield* host
           .require(FEATURES.rollback, 'roll back updates')
           .mapErr((failed) => ({...failed, hint: 'To update without a rollback point, set update.snapshot to false'}))
-        // Nothing was installed yet, and an interrupted attempt may have covered only some of the disks.
+        // Replace an existing snapshot. Nothing was installed yet, and an interrupted attempt may have covered only
+        // some of the disks.
         if (yield* exists(snapshot)) yield* host.call('snapshot_delete', {guest, snapshot})
         yield* host.call('snapshot_create', {guest, snapshot})
         yield* host.confirm(yield* exists(snapshot), 'snapshot_create', `${snapshot} does not exist`)

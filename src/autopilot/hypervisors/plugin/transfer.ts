@@ -16,7 +16,10 @@ import {PluginHost} from './host.js'
 // Plugins get the path of a named pipe, which any program can open. The extra descriptors of a child process are sockets, which
 // cannot be opened as /dev/fd/3. A relay process serves our end, because Node would block a thread of its pool on each pipe.
 
-/** Copies the pipe to stdout. It holds a writing end until stdin closes, so that the plugin may open the pipe any number of times. */
+/**
+ * Shell script that copies the named pipe to stdout. It holds a writing end open until stdin closes, so that the plugin
+ * may open the pipe any number of times.
+ */
 const READ_RELAY = 'exec 3<>"$0" 4<"$0" || exit; cat <&4 3>&- & read -r _; exec 3>&-; wait $!'
 /** Copies stdin to the pipe. */
 const WRITE_RELAY = 'exec cat >"$0"'
@@ -24,7 +27,7 @@ const WRITE_RELAY = 'exec cat >"$0"'
 interface Channel {
   readonly pipe: string
   readonly relay: Running
-  /** Its plugin is killed by `cancel`. */
+  /** The plugin host for this transfer. `cancel` kills its plugin process. */
   readonly host: PluginHost
   cancel(): void
 }
@@ -58,7 +61,7 @@ export function exportGuest(
     const exporting = Promise.resolve(cancellable.call('export', {guest, pipe}, () => archive.bytes)).then((answer) => {
       stdin.end()
       if (answer.isErr()) relay.stop()
-      // A process that has escaped from the plugin could hold the pipe forever.
+      // Limit the wait, because a leftover child process of the plugin could keep the pipe open forever.
       else stall = new ProgramTimeout(relay.process, host.plugin.timeoutMs, () => archive.bytes)
       return answer
     })
@@ -71,7 +74,7 @@ export function exportGuest(
 
     const [answer, {code}] = await Promise.all([exporting, relay.ended])
     stall?.clear()
-    // The failure of a plugin that was killed here says nothing.
+    // Ignore the failure of a plugin that this function killed itself.
     if (answer.isErr() && (isConsumed || !wasRunning)) return err(answer.error)
     if (!isConsumed)
       return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
@@ -96,12 +99,12 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
     let isCutOff = false
     const importing = withCleanup(
       cancellable.call('import', {guest, clone, pipe}, () => sentBytes),
-      // The relay would wait forever for a plugin that has not opened the pipe.
+      // Stop the relay when the plugin exits, or it would wait forever for a plugin that never opened the pipe.
       async () => relay.stop(),
     )
     const read = await stream.read(async (chunks) => {
       for await (const chunk of chunks) {
-        // Waiting for each write lets the destination reuse its memory.
+        // Wait for each write to finish, so that the destination can reuse its buffer.
         const error = await new Promise<Error | null | undefined>((done) => stdin.write(chunk, done))
         isCutOff = error instanceof Error
         if (error) throw error
@@ -134,7 +137,7 @@ function withChannel<T>(
 ): Async<T> {
   const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
     const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
-    // `cat` would outlive a shell that was terminated.
+    // If the relay's shell is terminated, stop the relay too, or its `cat` process would keep running.
     relay.process.once('exit', (code) => code !== 0 && relay.stop())
     const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})
     relay.stop()

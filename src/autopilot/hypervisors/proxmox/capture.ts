@@ -71,8 +71,8 @@ export function reachableGuest(reads: ClusterReads, service: ServiceSettings): A
 }
 
 /**
- * Fails with `conflict` if a guest has another name and another identity than the guest in an earlier backup. Proxmox VE gives
- * the VMID of a deleted guest to the next new one, whose backups must not push out those of the old guest.
+ * Fails with `conflict` if a guest differs in both name and identity from the guest in an earlier backup. Proxmox VE
+ * reuses the VMID of a deleted guest, and the new guest's backups must not displace those of the old one.
  */
 export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Guest, volume: string): Async<void> {
   return safeTry(async function* () {
@@ -105,7 +105,7 @@ async function checkNoNamesake(
   )
   if (namesake === undefined) return ok()
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
-  // A service whose name matches several guests backs up none of them.
+  // No conflict if the other service's name matches several guests, because that service then backs up none of them.
   if (found.isErr()) return ok()
   return fail('conflict', `VMID ${service.vmid} of ${service.name} is that of ${guest.name}, another service`, {
     hint: 'Correct the VMID in the config file',

@@ -3,7 +3,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../autopilot.js'
 import {deployAllows, type DeployOption, type ServiceSettings} from '../../settings/settings.js'
 
-/** The user of all deployed autopilots. Each one has its own API token. */
+/** The Proxmox VE user of all deployed autopilots. Each autopilot has its own API token. */
 export const DEPLOYED_USER = 'homelab-autopilot@pve'
 /**
  * The pools in which a deployed autopilot may create guests. A range of VMIDs cannot be granted instead, because Proxmox VE

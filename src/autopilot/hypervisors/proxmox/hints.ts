@@ -9,7 +9,7 @@ const MORE_OPTIONS = 'For more options, restore the archive directly: homelab pr
 export function withOwnFlags<F extends Failure>(failed: F): F {
   const sentences = failed.hint?.split(/\. (?=[A-Z])/) ?? []
   const usable = sentences.filter((sentence) => {
-    // The flags after the name of a command belong to that command.
+    // Ignore flags that follow a command name in the hint, because they belong to that command.
     const [advice = ''] = sentence.split(NAMES_COMMAND)
     return (advice.match(/(?<!\S)--[a-z-]+/g) ?? []).every((flag) => OWN_FLAGS.has(flag))
   })

@@ -23,14 +23,18 @@ const REASONS: Readonly<Record<ExcludedDisk['reason'], string>> = {
   'bind mount': 'it is a folder of the node; back it up as a service of type generic',
   'not asked for': 'mount points are backed up only with the option backup',
 }
-const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back them up from inside of the VM'
+const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back them up from inside the VM'
 const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
 
-/** Returns the disks, mount points and shared folders of a guest. Those that vzdump skips have `leftOut`. */
+/**
+ * Returns the disks, mount points and shared folders of a guest. Those that vzdump skips have `leftOut`. Fails if the
+ * guest's configuration cannot be read, with the failure of that request.
+ */
 export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   const guests = pve.repository(GuestRepository)
   return safeTry(async function* () {
-    // The guest may have migrated since its backup began. vzdump ignores pending changes.
+    // Follow the guest in case it has migrated since its backup began. Use the current configuration, because vzdump
+    // ignores pending changes.
     const [current, pending] = yield* await following(pve.repository(Inventory), guest, (located) =>
       ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
     )
@@ -47,7 +51,10 @@ export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
   })
 }
 
-/** Returns no controllers if the login may not list the devices of the node. */
+/**
+ * Returns the storage controllers that are passed through to a guest, or none if the login may not list the node's
+ * devices.
+ */
 async function passedThroughControllers(pve: Pve, {node}: Guest, config: Config): Promise<string[]> {
   if (!Object.keys(config).some((key) => key.startsWith('hostpci'))) return []
   const controllers = await pve.repository(PhysicalDiskRepository).controllers(node)

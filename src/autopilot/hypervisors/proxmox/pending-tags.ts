@@ -15,7 +15,10 @@ export function pendingTags(tags: readonly string[]): Record<string, string> {
   return {description: PREFIX + tags.join(';')}
 }
 
-/** Moves the pending tags of a container from its notes to its tags, and returns the container with its current tags. */
+/**
+ * Moves the pending tags of a container from its notes to its tags, and returns the container with its current tags.
+ * Fails with the failure of the configuration request.
+ */
 export function applyPendingTags(pve: Pve, guest: Guest): Async<Guest> {
   return safeTry(async function* () {
     const notes = String((yield* pve.repository(GuestRepository).config(guest))['description'] ?? '')

@@ -15,21 +15,25 @@ import {StorageCheck} from '../../../services/storage/check.js'
 import type {Async} from '../../catalog/payload.js'
 import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 
-/** The reads of the batches that are in use on one connection. */
+/** The `ClusterReads` of each active batch on one connection. */
 class Batches {
   readonly reads = new WeakMap<object, ClusterReads>()
 }
 
 /**
- * The reads of the cluster that one pass over the services shares. Each request is sent once, and its answer or failure is kept
- * until the pass ends. Writing, deleting and restoring take no batch, and so always see the current state.
+ * Caches the cluster requests that one pass over the services shares. Each request is sent once, and its answer or
+ * failure is kept until the pass ends. Writing, deleting and restoring use no batch, and so always see the current
+ * state.
  */
 export class ClusterReads {
   readonly #answers = new Map<string, unknown>()
 
   private constructor(private readonly pve: Pve) {}
 
-  /** @param batch identifies the pass. Without it, the result serves one operation on one service. */
+  /**
+   * Returns the cached reads of a batch.
+   * @param batch identifies the pass. Without it, the result serves one operation on one service.
+   */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
     const batches = pve.service(Batches).reads
@@ -65,7 +69,7 @@ export class ClusterReads {
     return this.#once('definitions', () => this.pve.repository(StorageRepository).list())
   }
 
-  /** Returns undefined if the login may not read the definition. */
+  /** Returns the definition of a storage, or undefined if the login may not read it. */
   async definition(name: string): Promise<StorageDefinition | undefined> {
     const definitions = await this.definitions().unwrapOr([])
     return definitions.find(({storage}) => storage === name)

@@ -27,8 +27,8 @@ export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
 }
 
 /**
- * Restores a guest on a rebuilt cluster, and leaves it stopped. An attempt that was killed is continued: the restore tasks that
- * existed before are recorded first, so a later task with the same VMID is known to be ours.
+ * Restores a guest on a rebuilt cluster, and leaves it stopped. A killed attempt is resumed: the existing restore tasks
+ * are recorded first, so any later task with the same VMID belongs to this recovery. Fails with a `RestoreFailure`.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
   const {context, options, pve, service, ssh, volume} = attempt
@@ -76,7 +76,10 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
   }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
 }
 
-/** A failed restore leaves a VM without disks. A guest with disks is somebody else's, and is never deleted. */
+/**
+ * Deletes the diskless VM that a failed restore leaves behind. A guest with disks belongs to someone else, and is never
+ * deleted.
+ */
 function deleteRemains({options, pve}: Attempt, guest: Guest): Async<unknown> {
   return safeTry(async function* () {
     const config = await pve.repository(GuestRepository).config(guest)

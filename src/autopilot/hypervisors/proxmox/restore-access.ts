@@ -22,7 +22,8 @@ export async function unrestorableGuests(
     const online = (yield* reads.resources()).nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const obstacles = new Map<string, string | undefined>()
     const blocked: Unrestorable[] = []
-    // The restores that a deployed autopilot may not run are left to the administrator's own login.
+    // Skip the restores that a deployed autopilot may not run, because the administrator does those with their own
+    // login.
     const isLimited = await isDeployed(autopilot)
     const isExpected = ({service}: RestoreDemand): boolean =>
       !isLimited || deployAllows(autopilot.settings, 'restore_in_place', service)
@@ -34,7 +35,7 @@ export async function unrestorableGuests(
       if (!obstacles.has(node)) obstacles.set(node, await rootObstacle(pve, node, nodeShell(autopilot)))
       const reason = obstacles.get(node)
       if (reason === undefined) continue
-      // A token restores a container with raw LXC options, and only leaves them out.
+      // Raw LXC options are a minor problem: an API token can still restore the container, only without those options.
       const isMinor = reason === SSH_UNCONFIRMED && needs.every((line) => line.startsWith('lxc.'))
       blocked.push({name: service.name, settings: settingNames(needs), reason, ...(isMinor && {isMinor})})
     }

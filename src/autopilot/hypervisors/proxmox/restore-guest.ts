@@ -20,7 +20,7 @@ import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
 interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
-  /** Default: start the guest only if it is running now. */
+  /** Whether to start the restored guest. By default, it is started only if it is running now. */
   readonly start?: boolean
   readonly ssh?: NodeShell
   /** The pool for a new guest. */
@@ -85,7 +85,7 @@ export function guestToOverwrite(
     .andThen((guest) => {
       if (guest === undefined || vmid === undefined || guest.vmid === vmid) return ok(guest)
       return fail('refused', `cannot overwrite ${guestLabel(guest)} with a backup of VMID ${vmid}`, {
-        hint: 'Restore a copy: --as NAME',
+        hint: 'Restore it as a new guest with --as NAME',
       })
     })
 }
@@ -145,7 +145,7 @@ function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
 /** Gives up a restore that was interrupted before it overwrote anything. */
 async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
   const state = await startAgain(attempt, guest, before).match(
-    () => `${guestLabel(guest)} is as it was`,
+    () => `${guestLabel(guest)} is unchanged`,
     ({message}) => `${guestLabel(guest)} could not be started again: ${message}`,
   )
   return {...failure('refused', `the restore was interrupted before it began; ${state}`), isPartial: false}

@@ -32,7 +32,7 @@ const RESTORE_TASK = /:(?:qm|vz)restore:/
 
 /** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
 export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
-  // The usual hint asks for SSH access, which would not help a deployed autopilot.
+  // Replace the usual hint about SSH access, which would not help a deployed autopilot.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
@@ -91,7 +91,7 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
   return safeTry(async function* () {
     if (!(await isDeployed(autopilot))) return ok(undefined)
     if (!inPlace || !deployAllows(settings, 'restore_in_place', service)) {
-      // A deleted guest comes back as a new one.
+      // A deleted guest is restored as a new guest, so nothing is overwritten.
       const overwritten = inPlace
         ? yield* guestToOverwrite(yield* await autopilot.cluster(), service, undefined)
         : undefined
@@ -104,7 +104,10 @@ function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: Rest
   })
 }
 
-/** The nodes would refuse a deployed autopilot only the restore itself, which comes after the guest was stopped. */
+/**
+ * Returns the root shell for a restore. A deployed autopilot's permission is checked up front, because the node would
+ * refuse the restore only after the guest was stopped.
+ */
 function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
   return async (node, command) => {
     const enabled = await checkRootEnabled(autopilot, service)
@@ -148,11 +151,11 @@ function restore(
     // A restore that can be resumed still needs its archive.
     if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
       const removed = await unstage(autopilot, volume)
-      if (removed.isErr()) options.onWarning?.(`${volume} is not needed any more, but could not be deleted`)
+      if (removed.isErr()) options.onWarning?.(`${volume} is no longer needed, but could not be deleted`)
     }
 
     const guest = yield* restored
-    // The plan could not show these warnings.
+    // Print the warnings now. The plan could not show them, because the archive was not on a storage yet.
     if (isStaged) for (const warning of guest.warnings ?? []) options.onWarning?.(warning)
     return ok(guest)
   })
@@ -176,7 +179,8 @@ function volumeFor(
       const pve = yield* await autopilot.cluster()
       const found = await pve.service(BackupInventoryService).find(progress.staged)
       if (found.isOk()) return ok({volume: progress.staged, isStaged: true})
-      // A storage that does not answer may still have the archive. A second download would leave it there for good.
+      // Do not download the archive again if its storage does not answer. The first copy may still be there, and would
+      // never be deleted.
       if (recovery !== undefined && found.error.kind !== 'not-found')
         return err<never, RestoreFailure>({...found.error, isPartial: true})
     }

@@ -30,7 +30,10 @@ export class SilentVms extends Service {
     }
   }
 
-  /** Collects what the console shows. VMs without a serial port, and servers that refuse the console to an API token, show nothing. */
+  /**
+   * Collects the output of a VM's serial console. There is none if the VM has no serial port, or the server refuses the
+   * console to an API token.
+   */
   private async read(
     vm: Guest,
     screen: {text: string; press: (key: Uint8Array) => Promise<void>},

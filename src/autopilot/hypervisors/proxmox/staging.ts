@@ -28,7 +28,10 @@ const ARCHIVE_NAME =
 /** The name of the archive that a copy was made from. */
 export interface ArchiveName {
   readonly vmid: number
-  /** Possible names for the uncompressed archive, best first. They differ from the original in their seconds. */
+  /**
+   * Possible names for the uncompressed archive, best first. They differ from the original name only in the seconds of
+   * the timestamp.
+   */
   readonly candidates: readonly string[]
 }
 
@@ -45,7 +48,7 @@ export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Recei
 }
 
 export interface StagingOptions {
-  /** The node that has to read the archive. By default, any one. */
+  /** The node that has to read the archive. By default, any node. */
   readonly node?: string | undefined
   /** Called with the volume ID before the transfer. The volume only appears once it is complete. */
   onChosen?(volume: string): void
@@ -56,7 +59,11 @@ export function checkUploadEnabled(autopilot: Autopilot, service: ServiceSetting
   return checkEnabled(autopilot, 'restore_as_root', service, 'restore a copy of')
 }
 
-/** Sends a copy to a storage of the cluster, and returns its volume ID. The caller deletes it with `unstage`. */
+/**
+ * Sends a copy to a storage of the cluster, and returns its volume ID. The caller deletes it with `unstage`. Fails with
+ * `not-supported` if the copy has no stream, with `already-exists` if no name is free, and like `checkUploadEnabled`,
+ * `archiveNameOf` and `onNode`.
+ */
 export function stage(
   autopilot: Autopilot,
   service: ServiceSettings,
@@ -69,7 +76,8 @@ export function stage(
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
     const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
-    // An existing backup with the same name would be replaced now, and deleted after the restore.
+    // Choose an unused name. An existing backup with the same name would be overwritten now, and deleted after the
+    // restore.
     const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
     if (volume === undefined) return fail('already-exists', `storage ${storage} has no unused name for ${copy.id}`)
 
@@ -86,7 +94,10 @@ export function stage(
   })
 }
 
-/** Deletes an archive that `stage` has stored. */
+/**
+ * Deletes an archive that `stage` has stored. Fails with `not-found` if it is gone, or with the failure of the
+ * deletion.
+ */
 export function unstage(autopilot: Autopilot, volume: string): Async<unknown> {
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
@@ -118,7 +129,7 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
     const problems = new Set<string>()
     for (const {nodes: allowed, storage} of storages) {
-      // A deployed autopilot could not see the archive on any other storage.
+      // A deployed autopilot must use a storage that it has privileges on, or it could not see the archive.
       const isGranted =
         !isLimited || (yield* reads.privileges(`/storage/${storage}`)).includes('Datastore.AllocateSpace')
       if (!isGranted) continue

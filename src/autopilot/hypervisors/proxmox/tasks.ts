@@ -4,7 +4,7 @@ import type {Autopilot} from '../../autopilot.js'
 import {startMeter, type Meter} from '../../programs/progress.js'
 
 const TIMEOUT_MS = 12 * 3_600_000
-/** vzdump and qmrestore print these lines for virtual machines. Containers have none. */
+/** Matches the progress lines that vzdump and qmrestore print for virtual machines. Containers have none. */
 const BACKED_UP = /^INFO:\s+\d+% \(([\d.]+ \w+) of ([\d.]+ \w+)\)/
 const RESTORED = /^progress ([1-9]\d*)% \(read (\d+) bytes/
 

@@ -35,9 +35,9 @@ import {SilentVms} from './silent-vm.js'
 const MAX_TASKS = 1000
 const AGENT_ON = /^1\b|\benabled=1\b/
 const RESTORES: ReadonlySet<string> = new Set(Object.values(RESTORE_TASKS))
-/** Options that a token restores, but that only root@pam can remove. */
+/** Matches the options that an API token can restore, but only root@pam can remove. */
 export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
-/** Why QEMU does not start on a node that has no memory for a second instance of the VM. */
+/** Matches QEMU's errors on a node that has no memory for a second instance of the VM. */
 const NO_MEMORY = /cannot allocate memory|out of memory|hugepage/i
 
 export interface RestoredTestGuest extends Guest {
@@ -122,7 +122,10 @@ export class TestGuests extends Service {
     return this.pve.service(SilentVms).watch({...guest, status: 'running'}, signal)
   }
 
-  /** @param silent true for a VM without a guest agent, which gets a serial console */
+  /**
+   * Restores a backup as a test guest.
+   * @param silent true for a VM without a guest agent, which gets a serial console
+   */
   async restore(
     run: string,
     name: string,
@@ -162,7 +165,8 @@ export class TestGuests extends Service {
       vmidsOn: () => vmids,
       isIsolatedLater: true,
       ...defined({pool}),
-      // A VM with a PCI device needs root. A container does not get it, so that the login decides whether it may be privileged.
+      // Use root over SSH only for VMs, which need it for PCI devices. For a container, the login must decide whether
+      // it may be privileged.
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
@@ -173,7 +177,7 @@ export class TestGuests extends Service {
     const done = await plan.asyncAndThen((checked) => checked.apply(this.access.waitOptions()))
     if (done.isErr()) {
       const failed = {...done.error, ...defined({hint: remedyOf(done.error) ?? done.error.hint})}
-      // Only the restore task reads the data of the backup.
+      // Only a failure of the restore task can be the backup's fault, because nothing else reads its data.
       const hasTaskFailed = failed.details?.['exitStatus'] !== undefined
       return err(hasTaskFailed ? failed : notTestable(failed))
     }
@@ -184,7 +188,8 @@ export class TestGuests extends Service {
     const guest: Guest = {vmid, name: given, type, node, status, template: false, tags}
     const tagged = await this.withPendingTags(guest)
     if (tagged.isOk()) return ok({...guest, lacks})
-    // The datacenter may restrict tags, and later runs would not find a guest without them.
+    // Delete the guest if tagging failed, as it can if the datacenter restricts tags. Later runs would not find an
+    // untagged guest.
     await this.deleteRemains(type, vmid, node)
     return err(notTestable(tagged.error))
   }
@@ -244,7 +249,8 @@ export class TestGuests extends Service {
     if (guest.status === 'running') return ok(undefined)
     const started = await this.pve.service(PowerService).power('start', guest, {}, this.access.waitOptions())
     if (started.isOk()) return ok(undefined)
-    // Other kinds name something that the node lacks, such as an ISO image or a bridge.
+    // Only a failed task can be the backup's fault. Other failures name something that the node lacks, such as an ISO
+    // image or a bridge.
     const {kind, message, taskLog = []} = started.error
     const mayBeBackup = kind === 'task-failed' && !NO_MEMORY.test([message, ...taskLog].join('\n'))
     return err(mayBeBackup ? started.error : notTestable(started.error))
@@ -260,7 +266,10 @@ export class TestGuests extends Service {
     if (this.isInRange(vmid)) await this.delete({vmid, type, node, status: 'stopped', template: false, tags: []})
   }
 
-  /** Deletes a test guest, unless it has lost its tags: then a user keeps it, or its VMID was reused by another guest. */
+  /**
+   * Deletes a test guest, unless it has lost its tags, which means that a user wants to keep it or another guest has
+   * reused its VMID.
+   */
   async delete(guest: Guest): Promise<Result<void, Failure>> {
     const read = await following(this.cluster, guest, (current) => this.guests.config(current))
     if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
@@ -276,8 +285,8 @@ export class TestGuests extends Service {
 }
 
 /**
- * True if a VM may run while it is restored: its backup is on a Proxmox Backup Server, and nothing but its network cards, which
- * are disconnected by the restore itself, connects it to anything.
+ * True if a VM may run while it is being restored. Its backup must be on a Proxmox Backup Server, and its only
+ * connections must be network cards, which the restore disconnects.
  */
 function mayRunEarly(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
@@ -293,6 +302,6 @@ function remedyOf({details}: Failure): string | undefined {
     return 'A VM with a PCI device needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
   const rejected = (details?.['rejected'] ?? []) as Placement<NodeCandidate>['rejected']
   return details?.['field'] === 'vmids' || rejected.some(({lacks}) => lacks === 'vmids')
-    ? 'Set backup.restore_testing.vmid_range to more VMIDs, or delete guests in it'
+    ? 'Set backup.restore_testing.vmid_range to a larger range, or delete guests in that range'
     : undefined
 }

@@ -26,7 +26,10 @@ export type Filter =
 const CHECKSUM_LINE = /^([\da-f]{64}) {2}-$/m
 const MAX_OUTPUT_BYTES = 2 ** 16
 
-/** Returns the program that runs a command as root on a node. */
+/**
+ * Returns the program that runs a command as root on a node. Fails if the cluster cannot be reached, and like
+ * `NodeSshService.target`.
+ */
 export function onNode(autopilot: Autopilot, node: string, command: NodeCommand): Async<Program> {
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
@@ -35,7 +38,10 @@ export function onNode(autopilot: Autopilot, node: string, command: NodeCommand)
   })
 }
 
-/** Runs a command as root on a node, and returns its output, which must be short. */
+/**
+ * Runs a command as root on a node, and returns its output, which must be short. Fails like `onNode` and
+ * `Programs.run`.
+ */
 export function runOnNode(autopilot: Autopilot, node: string, command: NodeCommand): Async<string> {
   return safeTry(async function* () {
     const program = yield* onNode(autopilot, node, command)
@@ -48,12 +54,14 @@ export function nodeShell(autopilot: Autopilot): NodeShell {
   return (node, command) => runOnNode(autopilot, node, command)
 }
 
-/** Computes the SHA-256 (hex) of a volume on its node. */
+/** Computes the SHA-256 (hex) of a volume on its node. Fails like `runOnNode` and `parseChecksum`. */
 export function checksumOfVolume(autopilot: Autopilot, {node, volume}: VolumeFile): Async<string> {
   return runOnNode(autopilot, node, nodeCommand('checksumArchive', volume)).andThen(parseChecksum)
 }
 
-/** Returns the checksum in the output of `sha256sum` for its standard input. */
+/**
+ * Returns the checksum in the output of `sha256sum` for its standard input. Fails with `task-failed` if there is none.
+ */
 export function parseChecksum(output: string): Result<string, Failure> {
   const checksum = CHECKSUM_LINE.exec(output)?.[1]
   return checksum === undefined ? fail('task-failed', 'sha256sum printed no checksum') : ok(checksum)
@@ -76,7 +84,8 @@ export function streamVolume(
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
-    // Before the end of the stream, the sink failed for its own reasons. After it, an incomplete stream may be the cause.
+    // If the sink failed before the stream ended, the sink is at fault. After the end, an incomplete stream may be the
+    // cause.
     if (consumed.isErr() && !stdout.readableEnded) {
       stdout.destroy()
       reader.stop()

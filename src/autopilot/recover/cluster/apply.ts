@@ -18,7 +18,10 @@ import {firewallStaysOff} from './firewall.js'
 import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
 
-/** Kinds that always exist, or whose lists only grow. Existing resources of other kinds are never changed. */
+/**
+ * The resource kinds that a recovery may update, because they always exist or their lists only grow. Existing resources
+ * of other kinds are never changed.
+ */
 const UPDATED_KINDS: ReadonlySet<string> = new Set(['acl', 'cluster', 'firewall', 'lxc', 'node', 'pool', 'vm'])
 const BUILT_IN: ReadonlySet<string> = new Set([
   'realm pam',
@@ -28,13 +31,16 @@ const BUILT_IN: ReadonlySet<string> = new Set([
   'notification-matcher default-matcher',
 ])
 
-/** Kinds that would be less safe without one of their settings, so that they come back completely or not at all. */
+/**
+ * The resource kinds that are restored completely or not at all, because they would be less safe with a setting
+ * missing.
+ */
 const INDIVISIBLE_KINDS: ReadonlySet<string> = new Set(['backup-job', 'realm', 'storage', 'token'])
 
 /**
- * Applies as much as possible: a resource that is refused or fails does not stop the others. It can be repeated.
+ * Applies as many resources as possible: one that is refused or fails does not stop the others. Safe to repeat. Fails
+ * only if the run is interrupted or the cluster stops answering.
  * @param settings `staged` must outlive the process (`stagedRecords`), or a resumed run cannot finish a network change
- * @returns a failure only if the run is interrupted or the cluster stops answering
  */
 export function applyLeniently(
   pve: Pve,
@@ -49,7 +55,8 @@ export function applyLeniently(
     for (const {kinds} of STAGES)
       yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
     if (toSwitchOn !== undefined) {
-      // The check for a lock-out has assumed that all rules and options are in place.
+      // Enable the firewall only if all of its rules and options were restored, because the lock-out check assumed
+      // that.
       const isComplete = desired.filter(isHostFirewall).every((resource) => !run.incomplete.has(keyOf(resource)))
       if (isComplete) yield* await run.apply([toSwitchOn])
       else run.note(toSwitchOn, firewallStaysOff('some of its rules are missing'))
@@ -76,7 +83,7 @@ const overriding = (resource: Desired, values: Patch): Desired => ({
 
 class LenientRun {
   manual: Note[] = []
-  /** Titles by `keyOf`. */
+  /** The titles of the applied resources, by `keyOf`. */
   readonly applied = new Map<string, string>()
   readonly incomplete = new Set<string>()
 
@@ -111,7 +118,8 @@ class LenientRun {
     const {hint, message} = result.error
     if (this.options.signal?.aborted === true) return err(result.error)
     if (others.length > 0) return this.applyEach(accepted.value)
-    // Proxmox VE does not contact the server of a disabled storage, and jobs and permissions can still refer to it.
+    // Add a failing storage as disabled. Proxmox VE then does not contact its server, and jobs and permissions can
+    // still refer to it.
     if (first.kind === 'storage' && first.patch({})['disable'] !== '1') {
       this.note(first, disabledStorage(first, message))
       return this.apply([overriding(first, {disable: '1'})])
@@ -157,7 +165,7 @@ class LenientRun {
     return isStable ? ok(next) : this.accepted(next)
   }
 
-  /** Returns the resource itself if it can be applied, a part of it, or nothing. */
+  /** Reduces a resource to the settings that can be applied, which may be all, some or none of them. */
   private reduced(resource: Desired, report: ResourceReport): Desired | undefined {
     const {kind} = resource
     if (report.action === 'create' && isGuest(resource)) {
@@ -166,7 +174,8 @@ class LenientRun {
     }
 
     const [problem] = report.problems ?? []
-    // An earlier attempt may have created it without a missing reference. A resumed run reports that in the same words.
+    // An earlier attempt may have created the resource without a missing reference. A resumed run reports that with the
+    // same message.
     const lacksReference = problem?.message.endsWith(' does not exist') === true
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
@@ -185,7 +194,7 @@ class LenientRun {
     }
 
     this.note(resource, {message: `comes back with an incomplete ${key}: ${message}`})
-    // A matcher keeps its other targets, and a user their other groups.
+    // Drop only the missing references: a notification matcher keeps its other targets, and a user their other groups.
     const references = kindOf(resource).references?.(resource.id, settings) ?? []
     const missing = references.find((target) => target.key === key && message === `${titleOf(target)} does not exist`)
     const items = splitList(settings[key])

@@ -45,7 +45,10 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
   return findings
 }
 
-/** A thin volume only needs space for its data. The data of a guest is assumed to be spread evenly over its disks. */
+/**
+ * Returns the space that a guest's volumes need. A thin volume needs space only for its data, which is assumed to be
+ * spread evenly over the disks.
+ */
 function needOf({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
   const total = sum(volumes.map(({sizeBytes}) => sizeBytes))
   const maximum = sum(volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes))
@@ -67,7 +70,10 @@ const TO_CONFIGURE: readonly (readonly [string, string])[] = [
   ['/pool', 'Pool.Allocate'],
 ]
 
-/** Privileges that the guests need are problems. Without the others, only some settings do not come back. */
+/**
+ * Checks the login's privileges. Missing privileges for restoring guests are problems; without the others, only some
+ * settings are not restored. Fails with the failure of the permissions request.
+ */
 export function checkPrivileges(reader: ClusterReader, login: string): ResultAsync<Findings, Failure> {
   const missing = (needs: typeof TO_RESTORE, effect: string) =>
     safeTry(async function* () {

@@ -10,12 +10,15 @@ import {keyOf, type Desired} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Settings, type Value} from '../../../domain/resource/settings.js'
 import type {Saved} from './saved.js'
 
-/** Converts resources for the engine. Those with the same ID are merged, and no list loses an item that it has now. */
+/**
+ * Converts saved resources for the apply engine. Resources with the same ID are merged, and lists keep all of their
+ * current items.
+ */
 export function toDesired(resources: readonly Saved[]): Desired[] {
   const byKey = new Map<string, Saved>()
   for (const resource of resources) {
     const earlier = byKey.get(keyOf(resource))?.settings ?? {}
-    // The first resource decides about single values.
+    // When resources are merged, the first one wins for settings that are not lists.
     const settings = applyPatch(resource.settings, withItemsOf(resource.kind, earlier, resource.settings, 'last'))
     byKey.set(keyOf(resource), {...resource, settings})
   }
@@ -30,7 +33,9 @@ export function toDesired(resources: readonly Saved[]): Desired[] {
   }))
 }
 
-/** Adds the list items that only `others` has. Rules that already exist stay in front, so that they still decide. */
+/**
+ * Adds the list items that only `others` has. Existing firewall rules stay first, so that they keep their precedence.
+ */
 function withItemsOf(kind: string, settings: Settings, others: Settings, position: 'first' | 'last'): Settings {
   function merged(key: string, value: Value, other: Value): Value {
     if (kind === 'acl') {
@@ -45,7 +50,8 @@ function withItemsOf(kind: string, settings: Settings, others: Settings, positio
     if (kind !== 'firewall' || type === 'option' || type === 'alias') return value
     const item = decodeItem(value)
     const identify = type === 'ipset' ? memberAddress : ruleText
-    // The engine adds a rule disabled, and enables it in its place. A kill in between must not leave it there twice.
+    // The apply engine adds a firewall rule disabled, and then enables it. If it was killed in between, do not add the
+    // rule a second time.
     const unfinished = position === 'first' && type !== 'ipset' ? item.rows.map((row) => ({...row, enable: '0'})) : []
     const known = new Set([...item.rows, ...unfinished].map((row) => identify(row)))
     const added = decodeItem(other).rows.filter((row) => !known.has(identify(row)))

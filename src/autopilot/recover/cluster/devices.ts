@@ -7,7 +7,7 @@ import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {settingsOf, type Saved} from './saved.js'
 import type {PathProbe, TargetNode} from './target.js'
 
-/** What a guest finds on its new node. */
+/** The hardware and mappings that are available to a guest on its new node. */
 export interface Host {
   readonly node: TargetNode
   /** The resource mappings of the new cluster, including those that the recovery creates. */
@@ -16,14 +16,14 @@ export interface Host {
   hasVolume(volume: string): Promise<boolean>
 }
 
-/** Something that a line of a guest's configuration needs. */
+/** A device, folder or file that a line of a guest's configuration needs, and that the node lacks. */
 export interface Lack {
   readonly reason: string
-  /** True if the line stays, because it is harmless or cannot be left out by itself. */
+  /** True if the configuration line is kept anyway, because it is harmless or cannot be removed on its own. */
   readonly isKept?: boolean
 }
 
-/** Storage controllers, network cards and bridges. The node may depend on them. */
+/** Matches the PCI classes that the node itself may depend on: storage controllers, network cards and bridges. */
 const VITAL_PCI_CLASS = /^0x0[126]/
 
 /** Returns what the node lacks for one line of a saved configuration, if anything. */
@@ -47,7 +47,7 @@ export async function lackOf(type: GuestType, key: string, value: string, host: 
   const {kind, storage, volume} = savedDisk(type, key, value)
   if (kind === 'cdrom' && isIsoVolume(volume)) return volumesLack([volume], host)
   if (storage !== undefined || !volume.startsWith('/')) return undefined
-  // On new hardware, /dev/sdb can be the system disk.
+  // Drop a disk that is passed through by an unstable name: on new hardware, /dev/sdb can be the system disk.
   if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume))
     return {reason: `${volume} may now be another disk`}
   return pathLack(volume, host)
@@ -82,7 +82,10 @@ function entriesOf(kind: string, name: string, {mappings, node}: Host): Map<stri
   return entries.map((entry) => parsePropertyString(entry)).filter((entry) => entry.get('node') === node.name)
 }
 
-/** An address without a function, such as `01:00`, stands for all functions of the device. */
+/**
+ * Returns the PCI devices at an address. An address without a function, such as `01:00`, matches all functions of the
+ * device.
+ */
 function pciDevices(address: string, {node}: Host): Values[] {
   const full = /^[\da-f]{4}:/i.test(address) ? address : `0000:${address}`
   return node.pci.filter(({id}) => id === full || String(id).startsWith(`${full}.`))
@@ -99,7 +102,7 @@ function pciLack(addresses: string, mapping: string | undefined, host: Host): La
     return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing`}
   }
 
-  // A saved configuration has only the address, at which new hardware can have any device.
+  // A saved configuration has only the PCI address, and new hardware can have any device at that address.
   for (const address of addresses.split(';')) {
     const devices = pciDevices(address, host)
     if (devices.length === 0) return {reason: `the node has no PCI device ${address}`}
@@ -121,7 +124,7 @@ function usbLack(address: string, mapping: string | undefined, host: Host): Lack
     return isPresent ? undefined : {reason: `the device of the mapping ${mapping} is missing`}
   }
 
-  // QEMU starts without the device, and attaches it when it is plugged in.
+  // A missing USB device is harmless: QEMU starts without it, and attaches it when it is plugged in.
   if (address === 'spice' || isPlugged(address)) return undefined
   return {reason: `the USB device ${address} is not plugged in`, isKept: true}
 }

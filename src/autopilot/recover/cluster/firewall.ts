@@ -9,7 +9,7 @@ import type {Translation} from './settings.js'
 import type {TargetNode} from './target.js'
 import type {Note} from './types.js'
 
-/** The web interface and API, and SSH. */
+/** The ports that must stay reachable: the web interface and API, and SSH. */
 const ACCESS_PORTS = [8006, 22]
 
 /** How this machine reaches the new cluster. */
@@ -40,7 +40,7 @@ export function planHostFirewalls(
   const risk = lockOutRisk(cluster, firewalls, target.nodes, client)
   const subject = 'firewall cluster'
   if (risk !== undefined && isSwitchedOn(settingsOf(target.present, 'firewall', CLUSTER) ?? {})) {
-    const message = `is already on and keeps its present rules, because the saved ones could lock you out: ${risk}`
+    const message = `is already on and keeps its current rules, because the saved ones could lock you out: ${risk}`
     return {items: [], rules: [], manual: [{subject, message}]}
   }
 
@@ -60,8 +60,9 @@ export function firewallStaysOff(reason: string): Note {
 }
 
 /**
- * Proxmox VE accepts the web interface and SSH from the node's own network, after the user's rules and before the policy
- * (`enable_host_firewall` in PVE::Firewall). The alias `local_network` replaces that network.
+ * Returns how the saved firewall could lock the user out, if it could. Proxmox VE accepts the web interface and SSH
+ * from the node's own network, after the user's rules and before the policy (`enable_host_firewall` in PVE::Firewall).
+ * The alias `local_network` replaces that network.
  */
 function lockOutRisk(
   cluster: Settings,
@@ -91,7 +92,9 @@ function lockOutRisk(
   return undefined
 }
 
-/** Ignores the source, because addresses have probably changed. */
+/**
+ * True if a rule could block the web interface or SSH. Its source is ignored, because addresses have probably changed.
+ */
 function canBlockAccess(rule: Row): boolean {
   const {action, enable, macro, proto = 'tcp', type} = rule
   if (enable !== '1' || type !== 'in' || action === 'ACCEPT' || !['6', 'tcp'].includes(proto)) return false

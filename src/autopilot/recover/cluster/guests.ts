@@ -114,20 +114,23 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
   })
 }
 
-/** The guest that has the VMID now. */
+/** Returns the guest that currently has the VMID of a saved guest. */
 function occupantOf(saved: SavedGuest, reader: ClusterReader) {
   return safeTry(async function* () {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
     if (guest === undefined) return ok(undefined)
     const config = yield* reader.object(`${guestPath(guest)}/config`)
-    // The task of a killed run may still be restoring it.
+    // The existing guest may be this one, if the task of a killed run is still restoring it.
     const isRestoring = guest.type === saved.type && isPlaceholder(config)
     const isSame = isRestoring || (guest.type === saved.type && isSameGuest(saved.type, valuesOf(saved), config))
     return ok({guest, isRestoring, isSame})
   })
 }
 
-/** A restore reserves its VMID with a lock. `restore_vma_archive` in qemu-server replaces that by `memory: 128` while it copies. */
+/**
+ * True for the placeholder configuration of a running restore. A restore reserves its VMID with a lock, which
+ * `restore_vma_archive` in qemu-server replaces with `memory: 128` while it copies.
+ */
 function isPlaceholder({digest: _digest, ...config}: Readonly<Record<string, unknown>>): boolean {
   return config['lock'] === 'create' || (Object.keys(config).length === 1 && Number(config['memory']) === 128)
 }
@@ -162,11 +165,11 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     }
 
     without.push(key)
-    const hint = `When it is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
+    const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
     manual.push({subject, message: `comes back without ${key}: ${lack.reason}`, hint})
   }
 
-  // vzdump skips this disk, but the restore keeps its line, and a VM does not start with a missing volume.
+  // vzdump skips an unused EFI disk, but the restore keeps its line, and a VM does not start with a missing volume.
   if ('efidisk0' in values && values['bios'] !== 'ovmf') {
     without.push('efidisk0')
     manual.push({subject, message: 'comes back without efidisk0: it is only used and backed up with bios: ovmf'})

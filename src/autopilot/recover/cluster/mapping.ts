@@ -14,10 +14,10 @@ export const CHOSEN = 'chosen with --map'
 const KINDS: readonly MappedKind[] = ['storage', 'bridge', 'node']
 
 /**
- * Parses the values of `--map`: `KIND:OLD=NEW`, or `OLD=NEW` if only one kind has the old name.
+ * Parses the values of `--map`: `KIND:OLD=NEW`, or `OLD=NEW` if only one kind has the old name. Fails with `usage` for
+ * a malformed value, an unknown name, or two replacements for one name.
  * @param old the names in the lost cluster
  * @param available the names that can replace them
- * @returns `usage` for a malformed value, an unknown name, or two replacements for one name
  */
 export function parseUserMap(values: readonly string[], old: Names, available: Names): Result<UserMap, Failure> {
   const map = {
@@ -56,11 +56,14 @@ const listOf = (names: readonly string[]): string => [...new Set(names)].sort().
 /** The new node of each old node. */
 export interface NodeMap {
   readonly mapping: readonly Mapped[]
-  /** An unknown name, such as the empty one, gives the node with the most memory. */
+  /** Returns the new node for an old one. For an unknown or empty name, that is the node with the most memory. */
   of(old: string): TargetNode
 }
 
-/** Keeps the nodes whose names still exist, and spreads the others over the new names. */
+/**
+ * Maps old nodes to new ones. A node whose name still exists keeps it, and the others are spread over the nodes with
+ * new names.
+ */
 export function mapNodes(
   old: readonly string[],
   nodes: readonly TargetNode[],

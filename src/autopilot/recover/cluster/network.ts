@@ -15,7 +15,7 @@ export const isBridge = (settings: Settings | undefined): boolean =>
 const parentOf = (name: string, settings: Settings | undefined): string =>
   String(impliedByName(name)['vlan-raw-device'] ?? settings?.['vlan-raw-device'] ?? settings?.['ovs_bridge'] ?? '')
 
-/** The interface with the node's own address, which is the one with the gateway if the address is not known. */
+/** Returns the management interface: the one with the node's own address, or else the one with the gateway. */
 export function managementOf(interfaces: Interfaces, address = ''): {name: string; settings: Settings} | undefined {
   const all = [...interfaces].map(([name, settings]) => ({name, settings}))
   const hasAddress = (settings: Settings) => networksOf(settings).some((cidr) => cidr.startsWith(`${address}/`))
@@ -31,7 +31,10 @@ function managementBridge(interfaces: Interfaces, address?: string): string | un
   return [name, parentOf(name, settings)].find((candidate) => isBridge(interfaces.get(candidate)))
 }
 
-/** True if using this interface would take traffic from the node's own address: it lies below it, or has the same VLAN tag. */
+/**
+ * True if an interface carries the node's management traffic, because it is an underlying port or has the same VLAN
+ * tag.
+ */
 function carriesManagement({address, interfaces}: TargetNode, name: string, settings: Settings | undefined): boolean {
   const tagOf = (other: string, values: Settings | undefined) => impliedByName(other)['vlan-id'] ?? values?.['vlan-id']
   const stack = new Set([managementOf(interfaces, address)?.name ?? ''])
@@ -68,7 +71,7 @@ export class NetworkPlan {
     private readonly nodes: NodeMap,
     private readonly chosen: ReadonlyMap<string, string>,
   ) {
-    // If several old nodes have the same interface, the node that keeps its name decides.
+    // If several old nodes have the same interface, use the settings of the node that keeps its name.
     const isKept = (name: string) => Number(nodes.of(name).name === name)
     const oldNodes = [...new Set(ofKind(saved, 'interface').map(({id}) => nodeOf(id)))]
     for (const oldNode of oldNodes.sort((a, b) => isKept(b) - isKept(a))) {
@@ -78,7 +81,10 @@ export class NetworkPlan {
     }
   }
 
-  /** The interfaces to create. Those of an earlier attempt are included, because their reload may be missing. */
+  /**
+   * The interfaces to create. Those from an earlier attempt are included, because the network may not have been
+   * reloaded yet.
+   */
   resources(): Saved[] {
     return [...this.#planned].flatMap(([node, interfaces]) =>
       [...interfaces].map(([name, settings]) => ({kind: 'interface', id: `${node.name}/${name}`, settings})),
@@ -136,7 +142,10 @@ export class NetworkPlan {
     return new Map([...this.plannedOn(node), ...node.interfaces])
   }
 
-  /** The comment lets a resumed run recognize the bridge that it has created. */
+  /**
+   * Returns an unused name for a bridge. The bridge's comment lets a resumed run recognize the one that it has already
+   * created.
+   */
   private freeName(node: TargetNode, old: string): string {
     const all = this.allOn(node)
     const earlier = [...all].find(([, settings]) => textOf(settings, 'comments').startsWith(renamedFrom(old)))
@@ -164,7 +173,8 @@ export class NetworkPlan {
     const old = this.interfacesOf(oldNode).get(oldName)
     if (this.plannedOn(node).has(name) || (old === undefined && node.interfaces.has(name))) return name
     const isOvs = old?.['type'] === 'OVSBridge'
-    // The API cannot write raw lines or methods, and a second gateway would redirect the node's own traffic.
+    // Drop raw lines and methods, which the API cannot write, and the gateway, which would redirect the node's own
+    // traffic.
     const unwritable = Object.keys(old ?? {}).filter((key) => /^(gateway|options|method)6?$/.test(key))
     const patch: Record<string, string | null> = Object.fromEntries(unwritable.map((key) => [key, null]))
     const lost = unwritable.map((key) => `${key} ${textOf(old, key)}`)
@@ -180,7 +190,7 @@ export class NetworkPlan {
       lost.push(`the address ${cidr}, whose network is in use`)
     }
 
-    // Planned first, so that ports that refer to each other cannot recurse.
+    // Register the interface before its ports, so that ports that refer to each other cannot cause endless recursion.
     this.plannedOn(node).set(name, applyPatch(base, {...patch, bridge_ports: null, slaves: null}))
     for (const key of ['bridge_ports', 'slaves']) {
       const ports = splitList(applyPatch(base, {})[key])

@@ -29,7 +29,7 @@ export function patched(resource: Saved, patch: Patch): Saved {
 
 /**
  * Reads a stored export, which anyone with access to the destination may have forged. Invalid documents become notes.
- * @returns `check-failed` if the export as a whole is malformed
+ * Fails with `check-failed` if the export as a whole is malformed.
  */
 export function readSaved(files: ReadonlyMap<string, string>): Result<{saved: Saved[]; manual: Note[]}, Failure> {
   if (files.size === 0) {

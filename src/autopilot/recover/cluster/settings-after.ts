@@ -12,10 +12,10 @@ const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
   'realm-sync-job',
 ])
 
-/** The nodes of the guests that are back, by VMID. */
+/** The node of each restored guest, by VMID. */
 type Restored = ReadonlyMap<string, string>
 
-/** The settings that follow the guests, except the firewalls of the cluster and its nodes. */
+/** Returns the settings to restore after the guests, except for the firewalls of the cluster and its nodes. */
 export function settingsAfter(translation: Translation, restored: Restored): Selection {
   const selection = new Selection()
   for (const resource of translation.saved) {
@@ -45,7 +45,8 @@ function addAcl(acl: Saved, translation: Translation, restored: Restored, select
     return
   }
 
-  // Even an additional role can take rights away, because the roles on a path replace the inherited ones.
+  // Never change the permissions of the recovery's own login. Even an added role can take rights away, because roles on
+  // a path replace the inherited ones.
   const [user = ''] = login.split('!')
   const groups = splitList(settingsOf(present, 'user', user)?.['groups']).map((group) => `group ${group}`)
   const own = [`token ${login}`, ...(user === 'root@pam' ? [] : [`user ${user}`, ...groups])]
@@ -79,7 +80,8 @@ function addJob(saved: Saved, {nodes, saved: all, storages, target}: Translation
     /(?<=storage=)[^,]+/,
     (name) => storages.rename(name) ?? name,
   )
-  // Backups of guests that came back incomplete would push out the backups from before the disaster.
+  // Turn off pruning in restored backup jobs. Backups of incompletely restored guests would displace those from before
+  // the disaster.
   const definition = settingsOf([...target.present, ...all], 'storage', storage)
   const prunes =
     job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
@@ -98,7 +100,7 @@ function addJob(saved: Saved, {nodes, saved: all, storages, target}: Translation
   )
 }
 
-/** True if the settings limit the number of backups, false if they keep all, and undefined if they leave it open. */
+/** True if the settings limit the number of backups, false if they keep all, and undefined if they do not say. */
 function retentionOf(settings: Settings | undefined): boolean | undefined {
   if (settings?.['prune-backups'] === undefined) return Number(settings?.['maxfiles'] ?? 0) > 0 || undefined
   return parsePropertyString(textOf(settings, 'prune-backups')).get('keep-all') !== '1'
@@ -114,7 +116,8 @@ function addReplication(job: Saved, {nodes}: Translation, restored: Restored, se
 
 function addHa(resource: Saved, {nodes, target}: Translation, restored: Restored, selection: Selection): void {
   const guests = resource.kind === 'ha-resource' ? [resource.id] : splitList(resource.settings['resources'])
-  // HA would start guests out of order, and its watchdog can reset a node that has nobody to take over.
+  // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
+  // no other node to take over.
   if (target.nodes.length === 1) selection.skip(resource, 'high availability needs several nodes')
   else if (guests.some((sid) => !restored.has(sid.slice(3)))) selection.skip(resource, 'its guest is not back')
   else {

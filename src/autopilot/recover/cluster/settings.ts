@@ -19,12 +19,15 @@ export interface Translation {
   readonly network: NetworkPlan
 }
 
-/** Collects resources, and notes about the parts that need a person. */
+/** Collects the resources to restore, and notes about the steps that the user has to do by hand. */
 export class Selection {
   readonly resources: Saved[] = []
   readonly manual: Note[] = []
 
-  /** Leaves out a resource that contains a secret, because without it a realm would lose its second factor. */
+  /**
+   * Adds a resource, unless it contains a secret that the export lacks. Without its secret, a realm would lose its
+   * second factor.
+   */
   add(resource: Saved): void {
     if (Object.values(resource.settings).some(isMasked)) {
       this.skip(resource, 'the export does not contain its secrets')
@@ -43,7 +46,7 @@ export class Selection {
     this.manual.push({subject: titleOf(resource), message, ...(hint !== undefined && {hint})})
   }
 
-  /** Removes settings from a resource, and names those that it had. */
+  /** Removes settings from a resource, and adds a note that names the removed ones. */
   without(resource: Saved, keys: readonly string[], reason: string): Saved {
     const found = keys.filter((key) => key in resource.settings)
     const named = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
@@ -52,7 +55,10 @@ export class Selection {
   }
 }
 
-/** The API does not show whether a secret is set, so this goes by the settings that need one. */
+/**
+ * True if a resource probably had a secret. The API does not show secrets, so this is inferred from the settings that
+ * need one.
+ */
 function hadSecret({kind, settings}: Saved): boolean {
   if (kind === 'realm') return 'bind_dn' in settings || settings['type'] === 'openid'
   if (kind === 'notification-target') return 'username' in settings
@@ -79,7 +85,7 @@ export function settingsBefore(translation: Translation): Selection {
     else if (kind.endsWith('-mapping')) selection.add(withMappedEntries(resource, nodes))
     else if (kind === 'cluster') {
       const secret = Object.keys(settings).filter((key) => isMasked(settings[key]))
-      // A bandwidth limit would slow down the recovery, so it follows the guests.
+      // Restore the bandwidth limit only after the guests, because it would slow down the recovery.
       selection.add(patched(selection.without(resource, secret, 'the password is not exported'), {bwlimit: null}))
     } else if (kind === 'pool') {
       const members = splitList(settings['storage']).flatMap((name) => storages.rename(name) ?? [])
@@ -101,7 +107,8 @@ function addAccess(resource: Saved, {target}: Translation, selection: Selection)
   // The installer has set up root@pam. An old `enable` or `expire` must not lock it.
   selection.add(id === 'root@pam' ? patched(resource, {enable: null, expire: null}) : resource)
   if (id === target.login || id === user || id === 'root@pam') return
-  if (kind === 'token') selection.note(resource, 'has a new secret', 'Give it to the programs that use the token')
+  if (kind === 'token')
+    selection.note(resource, 'has a new secret', 'Give the new secret to the programs that use the token')
   if (kind === 'user' && /@(pam|pve)$/.test(id)) {
     const command = id.endsWith('@pve') ? `pveum passwd ${shellWord(id)}` : `adduser ${shellWord(id.slice(0, -4))}`
     selection.note(resource, 'needs a new password, and has no second factor', `Run on the node: ${command}`)
@@ -130,7 +137,9 @@ function addSdn(resource: Saved, {network, nodes, target}: Translation, selectio
   selection.add(patched(resource, {...(Object.fromEntries(nodeLists) as Record<string, string | null>), bridge}))
 }
 
-/** Only PCI mappings can have several entries for one node. */
+/**
+ * Moves the entries of a resource mapping to the new nodes. Only PCI mappings can have several entries for one node.
+ */
 function withMappedEntries(resource: Saved, nodes: NodeMap): Saved {
   const entries = new Map<string, string>()
   for (const text of [resource.settings['map'] ?? []].flat()) {

@@ -8,7 +8,7 @@ import type {PathProbe, Target, TargetNode} from './target.js'
 import type {Mapped, Note} from './types.js'
 
 export interface StoragePlan {
-  /** The storages to create, and those that exist, so that their differences are reported. */
+  /** The storages to create. Existing ones are included too, so that their differences are reported. */
   readonly resources: readonly Saved[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
@@ -54,11 +54,12 @@ export async function planStorages(
 
     const obstacle = obstacleOf(storage)
     if (obstacle !== undefined && !exists(old.id)) {
-      manual.push({subject, message: `is not created: ${obstacle}`, hint: 'Add it in the web interface'})
+      manual.push({subject, message: `is not created: ${obstacle}`, hint: 'Add the storage in the web interface'})
       continue
     }
 
-    // Without its disk, a folder would be created on the system disk, and backups would fill that.
+    // Check that the disk of a directory storage is mounted. Otherwise its folder would be created on the system disk,
+    // and backups would fill that.
     const path = textOf(old.settings, 'path')
     const isFolder = type === 'dir' && old.id !== 'local'
     const hasFolder = isFolder ? await pathExists(hosts[0]?.name ?? '', path) : true
@@ -76,7 +77,7 @@ export async function planStorages(
     manual.push(
       needsPassword
         ? {subject, message: 'is disabled until it gets its password', hint: `Run on the node: ${enable} --password`}
-        : {subject, message: `is disabled because ${path} does not exist`, hint: `Mount it, then run: ${enable}`},
+        : {subject, message: `is disabled because ${path} does not exist`, hint: `Mount the disk, then run: ${enable}`},
     )
   }
 
@@ -89,7 +90,8 @@ export async function planStorages(
     return isOnNode && hasPool && splitList(planned['content']).includes(content)
   }
 
-  // Neither free space nor the storages that a recovery creates count first, so a resumed run makes the same choice.
+  // Chooses a replacement storage. Free space and newly created storages are not the first criteria, so that a resumed
+  // run makes the same choice.
   function substitute(node: TargetNode, content: string): string | undefined {
     const isOld = ({storage}: StorageState) =>
       !storage.startsWith('local') && settingsOf(saved, 'storage', storage) !== undefined
@@ -128,6 +130,6 @@ const accepts = (state: StorageState, content: string): boolean =>
 function obstacleOf({settings}: Saved): string | undefined {
   const type = textOf(settings, 'type')
   if (type !== 'dir' && !SERVER_TYPES.has(type)) return `storages of the type ${type} need a setup on the node`
-  // Without its key, the storage would receive unencrypted backups.
+  // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked) ? 'the export does not contain its key or mount password' : undefined
 }

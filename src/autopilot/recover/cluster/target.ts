@@ -30,7 +30,7 @@ export interface TargetNode {
 /** The new cluster as it is now. */
 export interface Target {
   readonly nodes: readonly TargetNode[]
-  /** Its resources of the kinds that the plan depends on. */
+  /** The cluster's current resources, of the kinds that the plan depends on. */
   readonly present: readonly Saved[]
   /** The token ID or user name in use. */
   readonly login: string
@@ -39,7 +39,10 @@ export interface Target {
 /** Tells whether a file or folder exists on a node. Undefined if that cannot be checked. */
 export type PathProbe = (node: string, path: string) => Promise<boolean | undefined>
 
-/** Stops trying a node after SSH has failed once, because each attempt can take until its timeout. */
+/**
+ * Returns a function that checks paths on nodes. It gives up on a node after one SSH failure, because each attempt can
+ * run until its timeout.
+ */
 export function pathProbe(ssh: NodeShell | undefined): PathProbe {
   const unreachable = new Set<string>()
   return async (node, path) => {
@@ -54,7 +57,10 @@ const NEEDED_KINDS: ReadonlySet<string> = new Set(
   'acl firewall interface sdn-vnet storage user pci-mapping usb-mapping directory-mapping'.split(' '),
 )
 
-/** @returns `node-offline` if no node is online */
+/**
+ * Reads the current state of the new cluster. Fails with `node-offline` if no node is online, or with the failure of a
+ * request.
+ */
 export function readTarget(reader: ClusterReader): ResultAsync<Target, Failure> {
   return safeTry(async function* () {
     const kinds = KINDS.filter(({kind}) => NEEDED_KINDS.has(kind))

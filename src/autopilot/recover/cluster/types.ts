@@ -7,15 +7,15 @@ export interface SavedGuest {
   readonly type: GuestType
   /** The node that the guest was on. */
   readonly node: string
-  /** The text of its configuration file. */
+  /** The text of the guest's configuration file. */
   readonly savedConfig: string
-  /** The bytes of data on its disks, if known. Thin storages need only this much. */
+  /** The bytes of data on the guest's disks, if known. Thin storages need only this much space. */
   readonly bytes?: number
 }
 
 /** One line of a plan or a report. */
 export interface Note {
-  /** E.g. `storage nas` or `vm haos (100)`. */
+  /** The resource that the note is about, such as `storage nas` or `vm haos (100)`. */
   readonly subject: string
   readonly message: string
   /** The next step, usually a command. */
@@ -49,16 +49,16 @@ export interface GuestPlan {
 
 export interface ClusterPlan {
   readonly mapping: readonly Mapped[]
-  /** Reasons not to start: missing privileges, or too little free space. */
+  /** Problems that prevent the recovery from starting: missing privileges, or too little free space. */
   readonly problems: readonly Note[]
   /** Risks that need no action, such as less memory than before. */
   readonly warnings: readonly Note[]
-  /** Steps that need a person after the recovery. */
+  /** Steps that the user has to do by hand after the recovery. */
   readonly manual: readonly Note[]
   readonly guests: readonly GuestPlan[]
   /** The settings that guests depend on. Pass them to `applyLeniently`. */
   readonly before: readonly Desired[]
-  /** The settings that depend on guests, given the VMIDs of all guests that are back. */
+  /** Returns the settings that depend on guests, given the VMIDs of all restored guests. */
   after(restored: readonly number[]): {readonly desired: readonly Desired[]; readonly manual: readonly Note[]}
 }
 

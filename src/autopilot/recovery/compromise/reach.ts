@@ -9,15 +9,20 @@ import {copyTargets, destinationsOf, type Target} from '../../settings/target.js
 import {accessTo} from '../access.js'
 import type {Locations} from '../locations.js'
 
-/** Why an attacker could, or might, get around the server that refuses deletion. */
+/** A way in which an attacker could, or might, bypass the server that refuses deletion. */
 export interface Bypass {
   readonly reason: string
   readonly isUncertain?: true
 }
 
-/** A probe tests one login. This searches the config file and the cluster for other logins that reach the same server. */
+/**
+ * Searches the config file and the cluster for other logins that reach the server of an immutable destination. A
+ * deletion probe tests only one login.
+ */
 export class Reach {
-  /** The variables and files of the rclone destinations, by their name. Only they show where a remote leads. */
+  /**
+   * The variables and files of the rclone destinations, by name. Only these show which server an rclone remote uses.
+   */
   readonly #remotes = new Map<string, string>()
 
   private constructor(
@@ -36,7 +41,7 @@ export class Reach {
     return reach
   }
 
-  /** Returns undefined if no other way to the server of a replica is known. */
+  /** Returns another way for an attacker to reach the server of a replica, or undefined if none is known. */
   bypass({destination}: Target, replica: Receipt): Bypass | undefined {
     const {autopilot, locations} = this
     const {guests, nodes, storages} = locations.cluster
@@ -45,7 +50,7 @@ export class Reach {
     const host = String(storage?.options['server'] ?? repositoryHost(backup.repository ?? '') ?? '').toLowerCase()
     const address = hostLocation(host)
     const declared = locations.ofCopy(destination, address)
-    // An address on this machine may be a tunnel to the place that the config file names.
+    // An address on this machine may be a tunnel to the location that the config file names.
     const isTunnel = address.with.includes(HERE) && declared.isElsewhere
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
@@ -76,7 +81,8 @@ export class Reach {
     )
     if (other !== undefined) return {reason: `the login of ${other.name} reaches the server of ${name}`}
 
-    // The API does not tell the addresses of most guests.
+    // The cluster could host the server without that being visible, because the API does not report the addresses of
+    // most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
       reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its place`,
@@ -98,7 +104,7 @@ export class Reach {
     const remote = this.#remotes.get(other.name)
     if (remote !== undefined)
       return remote.includes(host) || (bucket !== undefined && repository.includes(`:${bucket}`))
-    // A cloud has many customers at one host.
+    // For S3, compare buckets as well as hosts, because a cloud provider has many customers on one host.
     if (bucket !== undefined && bucketOf(repository) !== undefined)
       return bucketOf(repository) === bucket && repositoryHost(repository)?.toLowerCase() === host
     return (repository !== '' || root !== undefined) && locations.ofFolder(other.backup).with.some(isThere)

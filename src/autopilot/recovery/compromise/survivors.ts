@@ -22,19 +22,19 @@ const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected
 interface Kept {
   readonly target: Target
   readonly receipt: Receipt
-  /** Why that is not certain. */
+  /** Why it is not certain that the replica would survive. */
   readonly doubt?: string | undefined
 }
 
-/** A kept replica, or the reason why a promising destination does not count. */
+/** A replica that would survive an attack, or the reason why a destination does not protect it. */
 type Outcome = Kept | {readonly problem: string}
 
 /** A config from which `recover` could start: a surviving bundle that can be opened, or a kit that contains the config. */
 interface Start {
   readonly name: string
-  /** How to bring it up to date. */
+  /** The advice on how to update this bundle or kit. */
   readonly update: string
-  /** A kit has the logins of the Proxmox storages, or leads to them. */
+  /** True if a recovery kit has the logins of the Proxmox storages, or leads to them. */
   readonly hasKit: boolean
   readonly hasPasswords: boolean
   /** The names of the targets that a recovery would search. Undefined if an earlier version has not recorded them. */
@@ -42,8 +42,9 @@ interface Start {
 }
 
 /**
- * Returns what would be left if someone had root on this machine and used all of its credentials. The services count as lost. A
- * backup counts if it is out of reach, and if `recover` could find and open it without this machine.
+ * Returns the backups that would survive if an attacker had root on this machine and used all of its credentials. The
+ * services count as lost. A backup counts if it is out of the attacker's reach, and `recover` could find and open it
+ * without this machine.
  */
 export async function survivorsOfCompromise(
   autopilot: Autopilot,
@@ -131,7 +132,7 @@ function startsOf(bundles: readonly Kept[], kits: readonly PrintedKit[]): Start[
       name: 'the recovery kit',
       update: `to print a new one: homelab autopilot recovery-kit${isChosen ? ` --destination ${destination}` : ''}`,
       hasKit: true,
-      // Only for a kit without a destination do we know that all of its passwords are current.
+      // Only a kit without a destination is known to have all current passwords.
       hasPasswords: destination === undefined,
       targets,
     }))
@@ -149,12 +150,15 @@ function onServer(autopilot: Autopilot, target: Target, reach: Reach): Outcome[]
   return [{target, receipt, doubt: bypass?.reason ?? whyUnseen(autopilot, target)}]
 }
 
-/** Returns the newest replica on the disk that was connected last if it is offline now, and on the disks that take turns with it. */
+/**
+ * Returns the newest replica on each disconnected disk: the disk that was connected last, if it is offline now, and the
+ * disks in rotation with it.
+ */
 function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Locations): Outcome[] {
   const {catalog, settings, timing} = autopilot
   const {backup, name} = target.destination
   const {address = '', failure} = catalog.scan(target) ?? {}
-  // A share or a server that is down comes back with the same credentials.
+  // An offline share or server gives no protection, because the same credentials work again once it is back.
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(HERE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
@@ -165,7 +169,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (last !== undefined) outcomes.push({target, receipt: last, doubt: whyUnseen(autopilot, target)})
   const other = catalog.replicasOnOtherMedia(target).find((replica) => isUsable(assess(replica)))?.receipt
   if (other !== undefined) {
-    // A disk that has missed its turn may have been replaced because it failed.
+    // Do not count a rotated disk that is overdue. It may have been replaced because it failed.
     const isInRotation = timing.now() - other.time < 2 * plannedOfflineMs(settings, target, timing.now())
     const doubt = isInRotation ? undefined : `the other disk of ${name} is overdue, or ${name} has no max_age`
     outcomes.push({target, receipt: other, doubt})

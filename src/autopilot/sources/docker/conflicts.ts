@@ -11,13 +11,17 @@ import type {ApplicationRecord} from './record.js'
 
 const FOLDER_LABEL = `${LABEL}.project.working_dir`
 
-/** Fails with `refused` if a record describes another application than the config file does. */
+/** Fails with `refused` if the application recorded in a backup is not the one that the config file names. */
 export function checkIdentity(service: ServiceSettings, record: ApplicationRecord): Result<void, Failure> {
   const {compose, configured, containers} = record
   const refuse = (setting: string): Result<void, Failure> =>
-    fail('refused', `the backup is of the application with "${setting}", which is not what ${service.name} names now`, {
-      hint: `Set "${setting}" for ${service.name} in the config file, or restore the files with --to DIR`,
-    })
+    fail(
+      'refused',
+      `the backup is of the application with "${setting}", but ${service.name} is now configured differently`,
+      {
+        hint: `Set "${setting}" for ${service.name} in the config file, or restore the files with --to DIR`,
+      },
+    )
   if (compose === undefined) {
     const isSame = containers.length === 1 && containers[0]?.name === service.container
     return isSame ? ok() : refuse(`container: ${containers[0]?.name}`)
@@ -44,14 +48,15 @@ export function checkNames(
       })
     }
 
-    // Compose names a project after its folder, so two projects easily get the same name.
+    // Compose names a project after its folder, so two unrelated projects can easily have the same name.
     const foldersOf = (labels: unknown): string[] => {
       const folder = (Object(labels) as Record<string, unknown>)[FOLDER_LABEL]
       return typeof folder === 'string' && folder.startsWith('/') ? [folder] : []
     }
     const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
     const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
-    // A project that the config file names may move, as a Portainer stack does with each version.
+    // A project that the config file selects by name may change its folder, as a Portainer stack does with each
+    // version.
     const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
     const resolved = yield* realPaths([...own, ...present], daemon)
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))
@@ -66,7 +71,7 @@ export function checkNames(
     const name = removed.find(({mounts}) => mounts.some(({volume}) => isAnonymous(volume)))?.name
     if (name === undefined) return ok()
     return fail('conflict', `${name} was started with --rm, so stopping it deletes its anonymous volumes`, {
-      hint: `Back up their current data if you need it, then run: docker stop ${name}`,
+      hint: `Back up the current data of those volumes if you need it, then run: docker stop ${name}`,
     })
   })
 }

@@ -9,7 +9,7 @@ import type {HostVolume} from './host.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
 
-/** Creates the volumes and networks of an application that a host does not have. */
+/** Creates the volumes and networks of an application that a host does not have. Fails like `post` and `docker`. */
 export function createResources(
   {networks}: ApplicationRecord,
   volumes: readonly HostVolume[],
@@ -38,7 +38,7 @@ export function isMember({compose, containers}: ApplicationRecord, {name, projec
   return compose === undefined ? containers.some((recorded) => recorded.name === name) : project === compose.name
 }
 
-/** Returns the containers that an application has on a host now. */
+/** Returns the containers that an application has on a host now. Fails like `Programs.run`. */
 export function membersOf(record: ApplicationRecord, {host, programs}: Docker): Async<Container[]> {
   const filters = record.compose === undefined ? [] : [`label=${LABEL}.project=${record.compose.name}`]
   const listed = new ResultAsync(listContainers(filters, host, programs))
@@ -46,9 +46,9 @@ export function membersOf(record: ApplicationRecord, {host, programs}: Docker): 
 }
 
 /**
- * Makes the stopped containers of an application equal to the recorded ones, without starting them. Compose could not do that: it
- * would use whatever image a tag names, create new anonymous volumes, and lack the variables of the shell that first ran it.
- * Returns warnings.
+ * Recreates the stopped containers of an application exactly as recorded, without starting them, and returns warnings.
+ * Compose could not do that: it would use whatever image a tag names, create new anonymous volumes, and lack the
+ * variables of the shell that first ran it. Fails like `post` and `docker`.
  * @param images the ID on this host for each recorded image ID
  */
 export function recreateContainers(
@@ -59,7 +59,8 @@ export function recreateContainers(
   return safeTry(async function* () {
     const warnings: string[] = []
     let present = yield* membersOf(record, daemon)
-    // Removing a container outdates those that joined its network.
+    // Repeat until nothing is outdated, because removing a container also outdates the containers that joined its
+    // network.
     for (;;) {
       const definitions = yield* readDefinitions(present, daemon)
       const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
@@ -85,12 +86,15 @@ export function isOutdated(
   images: ReadonlyMap<string, string>,
 ): boolean {
   const recorded = containers.find((container) => container.name === name)
-  // Another version of Compose gives the container of a service another name.
+  // Different versions of Compose give the container of one service different names.
   if (recorded === undefined) return service !== undefined && containers.some((other) => other.service === service)
   return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
 }
 
-/** Removes a container, but none of its volumes. One from `docker run` is only renamed, because no file describes it. */
+/**
+ * Removes a container, but none of its volumes. A container from `docker run` is only renamed, because no file could
+ * recreate it.
+ */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
   const aside = `${name}-displaced-${id.slice(0, 12)}`

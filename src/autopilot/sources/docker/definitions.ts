@@ -43,13 +43,16 @@ export interface Docker {
   readonly programs: Programs
 }
 
-/** Returns the lines that a docker command prints. */
+/** Returns the lines that a docker command prints. Fails like `Programs.run`. */
 export function docker(args: readonly string[], {host, programs}: Docker): Async<string[]> {
   const printed = new ResultAsync(programs.run({command: 'docker', args, host}))
   return printed.map((text) => text.split('\n').filter((line) => line !== ''))
 }
 
-/** Returns what is needed to create each of some containers again, in the same order. It contains no ID of a container. */
+/**
+ * Returns the definitions needed to recreate containers, in the same order. They contain no container IDs. Fails like
+ * `inspect`.
+ */
 export function readDefinitions(containers: readonly Container[], daemon: Docker): Async<Definition[]> {
   return safeTry(async function* () {
     const ids = containers.map(({id}) => id)
@@ -58,7 +61,7 @@ export function readDefinitions(containers: readonly Container[], daemon: Docker
     const listed = yield* docker(['ps', '--all', '--no-trunc', '--format', '{{.ID}},{{.Names}}'], daemon)
     const nameOf = (id: string): string => {
       const names = listed.find((line) => line.startsWith(`${id},`))?.split(',') ?? []
-      // The other names are those of links: `web/db`.
+      // Skip names with a slash, such as `web/db`, which are link aliases.
       return names.slice(1).find((name) => !name.includes('/')) ?? id
     }
 
@@ -81,7 +84,8 @@ function definitionOf(inspected: Inspected, container: Container, nameOf: (id: s
   return {
     config: defined({
       ...config,
-      // Docker fills in these two, and refuses them for a container that joins the network of another one.
+      // Docker sets the host name and exposed ports itself, and rejects them for a container that joins the network of
+      // another one.
       Hostname: isJoined || config.Hostname === shortId ? undefined : config.Hostname,
       ExposedPorts: isJoined ? undefined : config['ExposedPorts'],
     }),
@@ -97,7 +101,10 @@ function definitionOf(inspected: Inspected, container: Container, nameOf: (id: s
   }
 }
 
-/** Names every volume of a container. Otherwise Docker would give the new container new, empty anonymous volumes. */
+/**
+ * Adds a container's anonymous volumes to its configuration by name. Otherwise Docker would give the new container new,
+ * empty ones.
+ */
 function withAnonymousVolumes({Binds, Mounts}: Inspected['HostConfig'], {mounts}: Container): object[] {
   const byTarget = new Map((Mounts ?? []).map((mount) => [mount.Target.replace(/(?<=.)\/+$/, ''), mount]))
   for (const {destination, isReadOnly, volume} of mounts) {

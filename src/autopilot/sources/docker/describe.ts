@@ -31,11 +31,14 @@ const imageSchema = z.object({
   Variant: z.optional(z.string()),
 })
 
-/** Returns the file that describes a Docker service in its backup. An unchanged application gives the same bytes. */
+/**
+ * Returns the metadata file that describes a Docker service in its backup. An unchanged application gives the same
+ * bytes. Fails with `not-found` if the application does not exist, and with `refused` if its record would be invalid.
+ */
 export function describeApplication(service: DockerService, programs: Programs): Async<ReadonlyMap<string, string>> {
   return currentRecord(service, programs).andThen((record) => {
     const text = sortedJson(record)
-    // A record that a restore would refuse must be noticed now.
+    // Validate the record now, so that the problem does not surface only when a restore rejects it.
     return parseRecord(text).map(() => new Map([[RECORD_FILE, text]]))
   })
 }
@@ -47,7 +50,7 @@ export function currentRecord(service: DockerService, programs: Programs): Async
   )
 }
 
-/** True if a container has processes, or is about to get new ones. */
+/** True if a container is running, or is about to run again. */
 export function isRunning({status}: Container): boolean {
   return ['paused', 'restarting', 'running'].includes(status)
 }
@@ -103,7 +106,7 @@ function recordOf(
   })
 }
 
-/** Resolves the symbolic links in paths, which do not have to exist. */
+/** Resolves the symbolic links in paths, which do not have to exist. Fails like `Programs.run`. */
 export function realPaths(paths: readonly string[], {host, programs}: Docker): Async<ReadonlyMap<string, string>> {
   return query(REAL_PATHS, ['sh', ...paths], host, programs).map(
     (records) => new Map(paths.map((path, index) => [path, records[index] || path])),
@@ -121,11 +124,11 @@ function mountsOf({mounts}: Container, volumes: ApplicationRecord['volumes']): R
 }
 
 async function imageOf({image: id, imageName: name}: Container, daemon: Docker): Promise<RecordedImage> {
-  // An image can be removed by force while a container uses it. The data must be backed up all the same.
+  // An image can be removed by force while a container uses it. Back up the data even if the image is missing.
   const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
   const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
   const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
-  // The registry that the container names is tried first. The names that updates give to images exist in no registry.
+  // Put the digest from the container's own registry first. The image names that updates create exist in no registry.
   const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
   const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
   const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))

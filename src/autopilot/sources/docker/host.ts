@@ -12,7 +12,10 @@ import {isRunning, realPaths} from './describe.js'
 import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './record.js'
 import {PERMIT, type Neighbor, type Target} from './roots.js'
 
-/** Prints three records for each path: its real path, what is there, and whether it has a permit. */
+/**
+ * Shell script that prints three records for each path: its real path, its kind of content, and whether it has a
+ * `PERMIT` file.
+ */
 const EXAMINE = `for path; do
   path=$(readlink -m -- "$path") || exit
   content=nothing
@@ -34,12 +37,15 @@ export interface HostVolume extends RecordedVolume {
   readonly exists: boolean
 }
 
-/** True for a volume that is only another name for a folder of the host. */
+/** True for a volume that is only a bind mount of a folder on the host. */
 export function isBindVolume({options}: RecordedVolume): boolean {
   return options['device'] !== undefined && /(?:^|,)r?bind(?:,|$)/.test(options['o'] ?? '')
 }
 
-/** Returns the volumes of a record as they are on a host, in the same order. Docker may have another root folder there. */
+/**
+ * Returns the recorded volumes as they are on a host, in the same order. Docker's root folder may differ from the
+ * recorded one. Fails like `Programs.run`.
+ */
 export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Async<HostVolume[]> {
   return safeTry(async function* () {
     const names = volumes.map(({name}) => name)
@@ -58,7 +64,10 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Asy
   })
 }
 
-/** Examines paths on a host, which do not have to exist. Returns a target for each of them, in the same order. */
+/**
+ * Returns the real path, content and permit of each path on a host, in the same order. The paths do not have to exist.
+ * Fails like `Programs.run`.
+ */
 export function examine(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
   return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
     paths.map((_path, index) => {
@@ -69,7 +78,7 @@ export function examine(paths: readonly string[], {host, programs}: Docker): Asy
 }
 
 /**
- * Finds out where paths of a backup are on a host.
+ * Maps the paths in a backup to their current locations on a host. Fails like `Programs.run`.
  * @param volumes the result of `locateVolumes`
  */
 export function locateTargets(
@@ -79,7 +88,7 @@ export function locateTargets(
   daemon: Docker,
 ): Async<ReadonlyMap<string, Target>> {
   return safeTry(async function* () {
-    // The containers reach their data through these links, which may lead to another disk by now.
+    // The containers reach their data through symbolic links, which may point to another disk by now.
     const links = record.links.filter(({path}) => !storedPaths.some((stored) => isWithin(path, stored)))
     const existing = yield* query(EXISTING, ['sh', ...links.map(({path}) => path)], daemon.host, daemon.programs)
     const located = storedPaths.map((stored) => {
@@ -104,11 +113,11 @@ function isDetached(volume: RecordedVolume): boolean {
   return volume.driver !== 'local' || (volume.options['device'] !== undefined && !isBindVolume(volume))
 }
 
-/** Describes the containers of other applications. */
+/** Describes the containers of other applications. Fails like `Programs.run`. */
 export function neighborsOf(others: readonly Container[], daemon: Docker): Async<Neighbor[]> {
   // The autopilot may run in a container, whose host name is then the start of its ID.
   const isSelf = (id: string): boolean => daemon.host === undefined && id.slice(0, 12) === os.hostname()
-  // The scratch server of a killed restore is removed before any file is replaced.
+  // Ignore the temporary database server of a killed restore, because it is removed before any file is replaced.
   const containers = others.filter(({id, labels}) => !isSelf(id) && !(SCRATCH_LABEL in labels))
   return safeTry(async function* () {
     const volumes = yield* await readVolumes({host: daemon.host, containers}, daemon.programs)

@@ -5,13 +5,16 @@ import {runDocker} from '../../programs/docker/containers.js'
 import type {Programs, RemoteHost} from '../../programs/program.js'
 import type {RecordedImage} from './record.js'
 
-/** Prints the ID of the first image that exists. Fails if the daemon does not answer, which is different from having none. */
+/**
+ * Shell script that prints the ID of the first image that exists. It fails if the Docker daemon is down, so that this
+ * is not mistaken for a missing image.
+ */
 const FIRST_ID = `for image; do
   if id=$(docker image inspect --format '{{.Id}}' "$image" 2>/dev/null); then echo "$id"; exit; fi
 done
 docker version >/dev/null`
 
-/** Returns the ID of the first of some images that exists on a host. */
+/** Returns the ID of the first listed image that exists on a host. Fails like `Programs.run`. */
 export function findImage(
   references: readonly string[],
   host: RemoteHost | undefined,
@@ -26,7 +29,7 @@ export function findImage(
  */
 export function obtainImage(image: RecordedImage, host: RemoteHost | undefined, programs: Programs): Async<string> {
   return safeTry(async function* () {
-    // The ID of an image depends on the image store of the host, and its digest does not.
+    // Search by digest too. An image's ID depends on the host's image store, but its digest does not.
     const present = yield* findImage([image.id, ...image.digests], host, programs)
     if (present !== undefined) return ok(present)
 

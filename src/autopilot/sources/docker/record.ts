@@ -12,7 +12,10 @@ export const RECORD_FILE = 'application.json'
 
 const MAX_RECORD_BYTES = 32 * 2 ** 20
 
-/** A link in the backup must not make the autopilot read a file of the host. */
+/**
+ * Shell script that prints a metadata file unless it is a symbolic link, so that a backup cannot make the autopilot
+ * read a file of the host.
+ */
 const PRINT = `if [ -f "$1/$2" ] && [ ! -L "$1" ] && [ ! -L "$1/$2" ]; then cat -- "$1/$2"; fi`
 
 /** True for an absolute path without `..`, `.`, doubled or trailing slashes, and control characters. */
@@ -21,7 +24,7 @@ export function isPlainPath(text: string): boolean {
 }
 
 const path = z.string().check(z.refine(isPlainPath))
-/** No program can mistake such a name for an option, and it cannot change the path of an API request. */
+/** A Docker name that no program can mistake for an option, and that cannot change the path of an API request. */
 const name = z.string().check(z.regex(/^\w[\w.-]*$/))
 const reference = z.string().check(z.regex(/^[\w[][\w.:/@[\]-]*$/))
 const strings = z.record(z.string(), z.string())
@@ -29,11 +32,11 @@ const object = z.record(z.string(), z.unknown())
 
 const imageSchema = z.object({
   id: z.string().check(z.regex(/^sha256:[\da-f]{64}$/)),
-  /** As the container names it: `postgres:16`. */
+  /** The image name that the container uses, such as `postgres:16`. */
   name: reference,
-  /** `postgres@sha256:…`. Empty if the image came from no registry. */
+  /** Registry digests, such as `postgres@sha256:…`. Empty if the image came from no registry. */
   digests: z.array(reference.check(z.regex(/@sha\d+:[\da-f]+$/))),
-  /** `linux/amd64` */
+  /** The platform of the image, such as `linux/amd64`. */
   platform: z.optional(z.string().check(z.regex(/^\w+(?:\/[\w.]+){1,2}$/))),
   /** Set if Compose builds the image from the files of the project. */
   isBuilt: z.optional(z.boolean()),
@@ -42,7 +45,7 @@ const imageSchema = z.object({
 /** The arguments of the Engine API that create a container. Other containers are referred to by name. */
 const definitionSchema = z.object({
   config: object,
-  /** Also attaches the anonymous volumes, by their names. */
+  /** Docker's `HostConfig`, extended to attach the anonymous volumes by name. */
   hostConfig: object,
   /** The endpoint settings, by the name of the network. */
   endpoints: z.record(z.string(), object),
@@ -63,12 +66,12 @@ const serviceSchema = z.object({
   name: z.string().check(z.regex(/^[\w.-]+$/)),
   /** The service as `docker compose config` prints it, with `$` instead of `$$`. */
   config: object,
-  /** True if its container runs once and exits. */
+  /** True if the service's container runs once and exits. */
   isJob: z.boolean(),
   /** Bind mounts, named volumes, and the files of `secrets:` and `configs:`. */
   mounts: z.array(z.object({source: path, destination: z.string(), isReadOnly: z.boolean()})),
   tmpfs: z.array(z.string()),
-  /** The other `secrets:` and `configs:`. One that comes from a variable has no `content`. */
+  /** The `secrets:` and `configs:` that are not files on the host. One that comes from a variable has no `content`. */
   files: z.array(z.object({destination: z.string(), content: z.optional(z.string())})),
 })
 
@@ -76,7 +79,7 @@ const recordSchema = z.object({
   version: z.literal(1),
   /** The `compose` setting of the service. */
   configured: z.optional(path),
-  /** The `ComposeInvocation`. Absent for `docker run`. */
+  /** How Compose was run, as a `ComposeInvocation`. Absent for `docker run`. */
   compose: z.optional(
     z.object({
       name: z.string().check(z.regex(/^[\w-]+$/)),
@@ -90,9 +93,9 @@ const recordSchema = z.object({
   /** The active services of the Compose project, as its files describe them. */
   services: z.optional(z.array(serviceSchema)),
   containers: z.array(containerSchema),
-  /** `path` is where the files of the volume were read. */
+  /** The volumes. `path` is the folder on the host from which a volume's files were read. */
   volumes: z.array(z.object({name, path, driver: reference, options: strings, labels: strings})),
-  /** `definition` is the argument of the Engine API that creates the network. */
+  /** The networks. `definition` is the Engine API request that creates a network. */
   networks: z.array(z.object({name: z.string(), definition: object})),
   /** The paths in this record that lead through a symbolic link. The backup stores their files under `realPath`. */
   links: z.array(z.object({path, realPath: path})),
@@ -135,7 +138,10 @@ export function readRecord(metadata: Metadata, programs: Programs): Async<Applic
   return printed.andThen((text) => (text === '' ? ok(undefined) : parseRecord(text)))
 }
 
-/** Returns the text of a file in the metadata of a backup, or an empty text if there is no such file. */
+/**
+ * Returns the text of a file in the metadata of a backup, or an empty string if there is no such file. Fails like
+ * `Programs.run`.
+ */
 export function readMetadataFile({folder, host}: Metadata, file: string, programs: Programs): Async<string> {
   const program = {command: 'sh', args: ['-c', PRINT, 'sh', folder, file], host}
   return new ResultAsync(programs.run(program, {mostBytes: MAX_RECORD_BYTES}))

@@ -23,11 +23,17 @@ import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './r
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
 import {rebuildImage, startApplication} from './start.js'
 
-/** A read-only parent folder cannot hold a permit. That matters only if the restore is also interrupted. */
+/**
+ * Shell script that creates the `PERMIT` files. Errors from a read-only parent folder are ignored, because they matter
+ * only if the restore is interrupted.
+ */
 const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
 const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
 
-/** The arguments are links and their targets in turn. Creates the missing links, and prints those that lead elsewhere. */
+/**
+ * Shell script that takes pairs of link and target. It creates the missing symbolic links, and prints those that point
+ * elsewhere.
+ */
 const LINK = `while [ $# -gt 0 ]; do
   if [ ! -e "$2" ]; then :
   elif [ ! -e "$1" ] && [ ! -L "$1" ]; then mkdir -p -- "\${1%/*}/" && ln -s -- "$2" "$1" || exit
@@ -41,7 +47,7 @@ interface Context extends Docker {
   readonly files: Pick<ServiceFiles, 'paths' | 'restorable'>
 }
 
-/** What a restore will do on the host. */
+/** The plan for restoring a Docker application on its host. */
 interface Survey extends Roots {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
@@ -49,7 +55,7 @@ interface Survey extends Roots {
   readonly links: ReadonlyMap<string, string>
 }
 
-/** Returns how the containers of a backup are created, given its metadata. Changes nothing. */
+/** Returns the function that creates the containers of a backup, given its metadata. Changes nothing. */
 type PrepareCreation = (service: ServiceSettings, metadata: Metadata, programs: Programs) => Async<Recreate>
 
 /**
@@ -73,14 +79,17 @@ export function dockerRestore(
   }
 }
 
-/** Describes a restore from the application as it is now, because the record is part of the data of the backup. */
+/**
+ * Previews a restore from the application's current state, because its record cannot be read without reading the
+ * backup.
+ */
 function preview(context: Context, components: readonly string[]): Async<RestorePreview> {
   return safeTry(async function* () {
     yield* docker(['version'], context)
     const storedPaths = yield* outermostPaths(components, context)
     const current = await currentRecord(context.service, context.programs)
     if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
-    // Only the record in the backup can tell what the other paths were used for.
+    // Preview only the paths that are in use now. Only the record inside the backup says what the other paths were for.
     const used = await context.files.paths(context.service, context.programs)
     const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
@@ -142,14 +151,16 @@ function prepare(
   })
 }
 
-/** Returns the roots among the components of a receipt. The oldest receipts name none. */
+/** Returns the outermost paths among the components of a receipt. The oldest receipts list no components. */
 function outermostPaths(components: readonly string[], {files, programs, service}: Context): Async<readonly string[]> {
   const named = components.filter((name) => name.startsWith('/') && !isWithin(name, METADATA_FOLDER))
   return safeTry(async function* () {
     if (named.length === 0) return ok(yield* await files.paths(service, programs))
     const invalid = named.find((path) => path === '/' || !isPlainPath(path))
     if (invalid === undefined) return ok(outermost(named))
-    return fail('refused', `the backup of ${service.name} would replace ${invalid}`, {hint: 'Restore it with --to DIR'})
+    return fail('refused', `the backup of ${service.name} would replace ${invalid}`, {
+      hint: 'Restore the backup to a folder with --to DIR',
+    })
   })
 }
 
@@ -209,7 +220,7 @@ function survey(context: Context, record: ApplicationRecord, storedPaths: readon
     })
     yield* checkDisks(host, [...chosen.roots.values()], programs)
 
-    // Docker finds its own volumes, wherever they were.
+    // Docker locates its own volumes, so their recorded paths do not matter.
     const managed = record.volumes.filter((volume) => !isBindVolume(volume)).map(({path}) => path)
     const links = new Map<string, string>()
     for (const {path, realPath} of record.links.filter((link) => !managed.includes(link.path))) {
@@ -238,7 +249,9 @@ function trustedPaths(context: Context): Async<readonly string[]> {
   })
 }
 
-/** Gets every image that is not built from the files of the project. Fails with `not-found`. */
+/**
+ * Obtains every image that is not built from the files of the project. Fails with `not-found` if one is unavailable.
+ */
 function obtainImages(
   containers: ApplicationRecord['containers'],
   {host, programs}: Docker,
@@ -253,7 +266,7 @@ function obtainImages(
         continue
       }
 
-      // A registry may delete old versions. That must not make a backup useless, but only the user can choose another one.
+      // A registry may delete old image versions. The backup must stay usable, so the user can tag a substitute image.
       const mark = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
       const substitute = yield* findImage([mark], host, programs)
       if (substitute !== undefined) {

@@ -13,24 +13,24 @@ import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
  */
 export const PERMIT = '.homelab-restore'
 
-/** Writing to these folders, or to the hidden files of a home folder, gives control over a host. */
+/** Matches system folders and hidden files in home folders. Writing to them gives control over a host. */
 const SENSITIVE =
   /^\/(?:etc|usr|boot|s?bin|lib\w*|var\/(?:spool|lib\/(?:docker|containerd|dpkg|systemd)))(?:\/|$)|^\/(?:root|home\/[^/]+)\/\.|\/\.ssh(?:\/|$)/
-/** Folders that hold much more than one application. */
+/** Matches broad folders, such as /home, that hold much more than one application. */
 const BROAD = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
-/** A path in a volume. The groups are the folder with the files of the volume, and its name. */
+/** Matches a path in a Docker volume. The groups are the volume's data folder and its name. */
 export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
 
-/** True for a path that a backup alone must not be able to choose for writing. */
+/** True for a system path that a restore must not write to just because the backup names it. */
 export function isSensitive(path: string): boolean {
   // Rootless Docker keeps its volumes in a hidden folder.
   const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
   return !isVolume && (SENSITIVE.test(path) || BROAD.test(path) || isSystemPath(path))
 }
 
-/** The place on the host that a path of the backup would be restored to. */
+/** The location on the host to which a path in the backup would be restored. */
 export interface Target {
-  /** Has no symbolic links. */
+  /** The path on the host, with all symbolic links resolved. */
   readonly path: string
   readonly content: 'file' | 'files' | 'nothing'
   readonly hasPermit: boolean
@@ -42,13 +42,13 @@ export interface Target {
 export interface Neighbor {
   readonly name: string
   readonly isRunning: boolean
-  /** Its mounts and Compose files, without symbolic links. */
+  /** The mounts and Compose files of the container, with symbolic links resolved. */
   readonly paths: readonly {readonly path: string; readonly isReadOnly: boolean}[]
 }
 
-/** What a restore finds on the host. */
+/** The state of the host before a restore. */
 export interface HostState {
-  /** By the path in the backup. Covers `candidatePaths`. */
+  /** The location on the host for each of the `candidatePaths` in the backup. */
   readonly targets: ReadonlyMap<string, Target>
   readonly neighbors: readonly Neighbor[]
   /** The paths that belong to the application according to the config file and the host, not according to the backup. */
@@ -59,9 +59,9 @@ export interface HostState {
 }
 
 export interface Roots {
-  /** The paths to replace: each one as the backup names it, and where it is on the host. */
+  /** The paths to replace, as a map from the path in the backup to the path on the host. */
   readonly roots: ReadonlyMap<string, string>
-  /** The paths of the backup that stay as they are, except for the roots inside them. */
+  /** The paths in the backup that are not restored, except for any `roots` inside them. */
   readonly kept: readonly string[]
   /** The paths on the host that need a `PERMIT` until the restore is complete. */
   readonly permits: readonly string[]
@@ -82,7 +82,7 @@ function ownPaths(record: ApplicationRecord): string[] {
   return paths.map((path) => storedPathOf(record, path)).filter((path) => !isSystemPath(path))
 }
 
-/** Returns the stored paths and the application's own paths inside them. Each of them may become a root. */
+/** Returns the paths that a restore might replace: the stored paths, and the application's own paths inside them. */
 export function candidatePaths(record: ApplicationRecord, storedPaths: readonly string[]): string[] {
   const inner = ownPaths(record).filter((path) => storedPaths.some((stored) => isWithin(path, stored)))
   return [...new Set([...storedPaths, ...inner])]
@@ -112,7 +112,8 @@ export function chooseRoots(
     if (isExcluded(stored)) return false
     if (isOwn(stored) || hasPermit) return true
     if (detachedVolume !== undefined || content === 'files') return false
-    // A single file is a setting of the application, unless it belongs to the host or to other applications as well.
+    // A single mounted file counts as the application's configuration, unless the host or other applications use it
+    // too.
     const isShared = state.neighbors.some(({paths}) => paths.some((used) => used.path === path))
     return content === 'nothing' || !(isShared || isSensitive(path))
   }
@@ -120,7 +121,7 @@ export function chooseRoots(
   const kept = storedPaths.filter((stored) => !isReplaced(stored))
   const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
   const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
-  // A shared folder inside a root is safe if it is excluded.
+  // A shared folder inside a restored path is safe if the service excludes it.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
   const neighbors = state.neighbors.map((neighbor) => ({
     ...neighbor,
@@ -164,7 +165,9 @@ export function checkTarget(
   {trusted}: Pick<HostState, 'trusted'>,
 ): Result<void, Failure> {
   if (!isPlainPath(path) || path === '/' || path.includes(PERMIT))
-    return fail('refused', `the backup of ${service} would replace ${path}`, {hint: 'Restore it with --to DIR'})
+    return fail('refused', `the backup of ${service} would replace ${path}`, {
+      hint: 'Restore the backup to a folder with --to DIR',
+    })
   if (detachedVolume !== undefined) {
     return fail('refused', `cannot restore the volume ${detachedVolume}: Docker mounts it only while it is in use`, {
       hint: `To restore everything else, add ${path} to the exclude setting of ${service} for this restore. To get the files of the volume, use --to DIR`,
@@ -183,13 +186,14 @@ function checkWriters(service: string, path: string, users: readonly Neighbor[])
   if (writers.length === 0) return ok()
   const stop = shellLine(['docker', 'stop', ...writers.map(({name}) => name)])
   return fail('refused', `cannot replace ${path}: other running containers write to it (${namesOf(writers)})`, {
-    hint: `To roll it back for them too, first run: ${stop}. To leave it as it is, add the shared path to the exclude setting of ${service}`,
+    hint: `To restore the path for those containers too, first run: ${stop}. To leave it unchanged, add the shared path to the exclude setting of ${service}`,
   })
 }
 
 /** Returns the other containers that use a root, each with only the paths that overlap it. */
 function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
-  // Portainer, Dockge and file managers mount the folder that holds all projects. They do not keep their own data in them.
+  // Portainer, Dockge and file managers mount the parent folder of all projects, but keep no data of their own in those
+  // projects.
   const isOverview = (path: string): boolean =>
     isSystemPath(path) || (projectFolder !== undefined && path !== projectFolder && isWithin(projectFolder, path))
   const overlaps = (path: string): boolean => isWithin(path, root) || (isWithin(root, path) && !isOverview(path))

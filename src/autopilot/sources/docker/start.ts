@@ -14,9 +14,12 @@ import {findImage} from './images.js'
 import type {ApplicationRecord, RecordedContainer} from './record.js'
 
 const POLL_MS = 500
-/** Polls in a row that must find the containers working, because some end soon after their start. */
+/** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
 const STEADY_POLLS = 4
-/** A container may restart for a minute while it waits for its database. Docker itself decides when `starting` has failed. */
+/**
+ * How many polls to wait in each container state. A container may keep restarting for a minute while it waits for its
+ * database. Docker itself decides when `starting` has failed.
+ */
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
 /** An application whose files are restored. */
@@ -27,12 +30,15 @@ export interface Restoring {
   readonly isRecorded: boolean
   /** The ID on this host for each recorded image ID. Images that must be built again are missing. */
   readonly images: ReadonlyMap<string, string>
-  /** The same for the images that this restore has built so far. */
+  /** The ID on this host for each recorded image that this restore has rebuilt so far. */
   readonly built: Map<string, string>
   readonly recreate: Recreate
 }
 
-/** Creates and starts the containers of a restored application, waits until they work, and returns warnings. */
+/**
+ * Creates and starts the containers of a restored application, waits until they work, and returns warnings. Fails with
+ * `task-failed` if a container does not start or stay healthy, and like `Programs.run`.
+ */
 export function startApplication(restoring: Restoring, daemon: Docker): Async<string[]> {
   const {isRecorded, record, service} = restoring
   const containers = isRecorded ? record.containers : []
@@ -53,10 +59,11 @@ export function startApplication(restoring: Restoring, daemon: Docker): Async<st
     if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
     else warnings.push('the backup records no image versions, so Compose chose the images')
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
-    // If a container ends at once, Compose only reports those that need it.
+    // If a container exits immediately, Compose's error names only the containers that depend on it.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
 
-    // Compose starts neither siblings nor the services of other profiles. A hook may have stopped everything for the backup.
+    // Compose starts neither sibling containers nor the services of other profiles, so start those separately. A hook
+    // may have stopped everything for the backup.
     const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
     const expected = record.containers.filter((container) => container.isRunning || wasStopped)
     const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
@@ -104,9 +111,9 @@ function compose({host, program}: ComposeProject, args: readonly string[], {prog
   return new ResultAsync(programs.run({...program, args: [...program.args, ...args], host}))
 }
 
-/** Lets Compose start the services, because it knows their order. */
+/** Starts the services with Compose, which knows their dependency order. */
 function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, daemon: Docker): Async<unknown> {
-  // Without this option, `pull_policy: always` would pull newer images. The older program never does that.
+  // Forbid pulling, or `pull_policy: always` would fetch newer images. The old docker-compose never does that.
   const pull = project.isOld ? [] : ['--pull', 'missing']
   // Some versions of Compose copy inline configs and secrets only into containers that they create themselves.
   const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
@@ -120,7 +127,10 @@ function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, dae
     .andThen(() => up('--force-recreate'))
 }
 
-/** Builds the image of a container from the restored files, unless that has been done, and returns its ID. */
+/**
+ * Builds the image of a container from the restored files, unless that has been done, and returns its ID. Fails with
+ * `task-failed` if Compose cannot build it.
+ */
 export function rebuildImage({image, service}: RecordedContainer, restoring: Restoring, daemon: Docker): Async<string> {
   return safeTry(async function* () {
     const built = restoring.built.get(image.id)
@@ -144,7 +154,10 @@ export function rebuildImage({image, service}: RecordedContainer, restoring: Res
   })
 }
 
-/** Fails with `task-failed`, because `check-failed` would mean that the backup is damaged. */
+/**
+ * Waits until the restored containers are healthy. Fails with `task-failed`, because `check-failed` would mean that the
+ * backup is damaged.
+ */
 function waitUntilHealthy(
   {record, service}: Restoring,
   ids: readonly string[],
@@ -156,7 +169,7 @@ function waitUntilHealthy(
     let lastStarts = ''
     for (let poll = 0; ; poll++) {
       const containers = (yield* membersOf(record, daemon)).filter(({id}) => ids.includes(id))
-      // Each container is judged as a service of its own, so that the problems name it.
+      // Check each container as a separate service, so that each problem names its container.
       const problems = containerProblems(
         containers.map(({name, service: key}) => {
           const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
@@ -164,7 +177,7 @@ function waitUntilHealthy(
         }),
         containers.map((container) => ({...container, service: container.name})),
       )
-      // A container that crashes repeatedly may be running at each poll.
+      // Compare the start times too, because a crash-looping container may happen to be running at every poll.
       const starts = containers.map(({startedAt}) => startedAt).join(' ')
       if (poll > 0 && starts !== lastStarts) problems.push({text: 'containers keep restarting', state: 'restarting'})
       lastStarts = starts

@@ -26,7 +26,7 @@ const TYPE_MASK = 0o170_000
 const REGULAR = 0o100_000
 const DIRECTORY = 0o040_000
 const SOCKET = 0o140_000
-/** The coarsest timestamps, those of FAT, in seconds. */
+/** The coarsest timestamp resolution of any filesystem (FAT), in seconds. */
 const TIME_STEP = 2
 
 export interface FileSetSelection {
@@ -45,7 +45,10 @@ export async function missingTools(host: RemoteHost | undefined, programs: Progr
   return checked.isErr() && checked.error.kind === 'not-supported' ? checked.error.message : undefined
 }
 
-/** Offers the files that `packingProgram` would pack, so that a destination can ask for the changed ones only. */
+/**
+ * Returns the files that `packingProgram` would pack as a `FileSet`, so that a destination can request only the changed
+ * ones.
+ */
 export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
   const {excludedPaths = [], host, paths, root = '/', staged = {folder: '', paths: []}} = selection
   const folder = toBytes(staged.folder)
@@ -75,7 +78,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
-      // Patterns may exclude a whole path, but they do not apply to staged files.
+      // Exclude patterns may remove a whole backed-up path from the list, but never a staged file.
       if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }

@@ -29,7 +29,10 @@ printf %s "$errors" | grep -qx 'tar failed' && exit 2
 printf %s "$errors" | grep -Eqv '^tar: |: (${GONE})$' && exit ${UNSUPPORTED}
 exit 1`
 
-/** Runs tar. For tar, a named file that was deleted is a fatal error. Here it counts as a change (exit code 1). */
+/**
+ * Shell script that runs tar, but treats a deleted file as a change (exit code 1). tar itself treats it as a fatal
+ * error.
+ */
 export const READ = String.raw`export LC_ALL=C
 exec 3>&1
 errors=$(tar "$@" 2>&1 >&3); code=$?

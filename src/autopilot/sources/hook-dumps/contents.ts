@@ -6,7 +6,10 @@ import {formatOf, isEmptyDump, isErrorMessage, type DumpFormat} from './formats.
 const HEAD_BYTES = 2048
 const TAIL_BYTES = 8192
 
-/** Defines `unpack`, which prints the contents of the file $1. Prints no fields if it is gone, or if its decompressor is missing. */
+/**
+ * Shell code that defines `unpack`, which prints the decompressed contents of the file $1. The script ends with an
+ * empty record if the file or its decompressor is missing.
+ */
 const UNPACK = String.raw`export LC_ALL=C; exec 2>/dev/null
 file=$1
 case $(od -An -tx1 -N6 <"$file" | tr -d ' ') in
@@ -31,9 +34,9 @@ const HEAD = String.raw`${UNPACK}
 printf '%s:%s\0' $tool "$(unpack | head -c ${HEAD_BYTES} | base64)"`
 
 /**
- * Reads the file $1 to its end. Prints `damaged` if a program rejects it, and its last bytes. pg_restore and unzip may be missing
- * or too old, so only their reports of damage count. Each database within the output of pg_dumpall ends like a complete dump.
- * $2: name of its format
+ * Shell script that reads the dump $1 completely. It prints `damaged` if a program rejects the dump, and its last
+ * bytes. $2 is the name of its format. pg_restore and unzip may be missing or too old, so only their reports of damage
+ * count. In pg_dumpall output, each database ends like a complete dump.
  */
 const TAIL = String.raw`${UNPACK}
 case $2 in
@@ -66,7 +69,10 @@ interface Host {
   readonly programs: Programs
 }
 
-/** Reads the first bytes of files. The result for a file is undefined if it is gone, or if the host cannot decompress it. */
+/**
+ * Reads the first bytes of files. The result for a file is undefined if it is gone, or if the host cannot decompress
+ * it. Fails like `Programs.run`.
+ */
 export function identify(paths: readonly string[], where: Host): Async<(Contents | undefined)[]> {
   const calls = paths.map((path) => [path])
   return runForEach(HEAD, calls, where).map((outputs) =>
@@ -83,7 +89,10 @@ export interface DumpToCheck {
   readonly hadFormat: boolean
 }
 
-/** Reads dumps to their end, and returns the problem of each, if it has one. A problem never quotes the file. */
+/**
+ * Reads dumps completely, and returns the problem of each one, if any. A problem never quotes the file. Fails like
+ * `Programs.run`.
+ */
 export function findDamage(dumps: readonly DumpToCheck[], where: Host): Async<(string | undefined)[]> {
   const calls = dumps.map(({contents, path}) => [path, contents.format?.name ?? 'unknown'])
   return runForEach(TAIL, calls, where).map((outputs) =>
@@ -95,7 +104,7 @@ function problemOf({contents: {format, head}, hadFormat}: DumpToCheck, {bytes, w
   if (word !== '') return INCOMPLETE
   if (isEmptyDump(head)) return EMPTY
   if (format !== undefined) return format.isComplete(bytes) ? undefined : INCOMPLETE
-  // Anything else may be encrypted, or come from another program.
+  // Only a short text can be an error message. Other unknown contents may be encrypted, or come from another program.
   const isShortText =
     head.length < HEAD_BYTES && !head.includes('\0') && !/^(?:-----BEGIN |age-encryption|Salted__)/.test(head)
   return isShortText && (hadFormat || isErrorMessage(head)) ? NO_DUMP : undefined

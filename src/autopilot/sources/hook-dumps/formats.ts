@@ -2,9 +2,9 @@
 type Excerpt = string
 
 export interface DumpFormat {
-  /** Stored in receipts. The script that reads a dump to its end also uses it to choose a program. */
+  /** The name of the format. It is stored in receipts, and selects the program that checks a dump. */
   readonly name: string
-  /** False for archives and other files that applications write as well. */
+  /** False for formats that applications write too, such as archives. */
   readonly isDatabaseDump: boolean
   readonly start: RegExp
   isComplete(tail: Excerpt): boolean
@@ -32,13 +32,14 @@ const MYSQL_WITHOUT_COMMENTS = /^\/\*M?!\d+ SET @OLD_(?:SQL_NOTES|NOTE_VERBOSITY
 const STATEMENT =
   /^\s*(?:(?:--|\\restrict )[^\n]*\n\s*)*(?:\/\*M?!\d|(?:CREATE|DROP) [A-Z]+ |(?:INSERT|REPLACE) INTO |SET \w+ ?=)/
 
-/** The first match counts. Archives come first, because they may contain dumps. */
+/** The known dump formats. The first match wins, and archives come first because they may contain dumps. */
 const FORMATS: readonly DumpFormat[] = [
   {name: 'tar', isDatabaseDump: false, start: /^.{257}ustar/s, isComplete: (tail) => tail.endsWith('\0'.repeat(1024))},
   {name: 'zip', isDatabaseDump: false, start: /^PK\x03\x04/, isComplete: (tail) => tail.includes('PK\x05\x06')},
-  // Every SQLite file in a backup is checked as a database.
+  // An SQLite file does not count as a dump, because every SQLite file in a backup is already checked as a database.
   {name: 'sqlite', isDatabaseDump: false, start: /^SQLite format 3\0/, isComplete: () => true},
-  // The byte 1 stands for the custom format. Its data blocks end with the length 0, which is a sign and four bytes.
+  // In pg_dump's header, the byte 1 means the custom format. Its data blocks end with the length 0, encoded as a sign
+  // byte and four more bytes.
   {
     name: 'pg-custom',
     isDatabaseDump: true,

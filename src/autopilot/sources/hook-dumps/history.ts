@@ -5,7 +5,7 @@ import {isWithin} from '../../programs/paths.js'
 import type {Component, DumpRecord} from '../../settings/component.js'
 import {hasArchiveName, hasDumpName, matcherOf} from './names.js'
 
-/** Stored receipts contain these texts, so they must not change. */
+/** The problems that a dump can have. Stored receipts contain these texts, so they must not change. */
 const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
 export const EXCLUDED = 'pre writes it to an excluded path'
 export const MISPLACED = 'pre writes it to another folder'
@@ -13,7 +13,10 @@ export const MISPLACED = 'pre writes it to another folder'
 const REMEDY = 'check the command in pre'
 /** A dump that is not written for every backup is stale at this age. That allows for monthly dumps. */
 const MAX_AGE_SECONDS = 32 * 86_400
-/** An application can write a file while `pre` runs by coincidence, but hardly this often. */
+/**
+ * How many times a file must be written during the `pre` hook to count as its dump. An application could write it once
+ * by coincidence.
+ */
 const CONFIRMED = 2
 
 /** A dump in the previous backup. */
@@ -25,14 +28,14 @@ export interface KnownDump extends DumpRecord {
 
 export interface FoundFile {
   readonly path: string
-  /** In seconds since 1970, by the clock of the host. */
+  /** The modification time, in seconds since 1970, by the clock of the host. */
   readonly modifiedAt: number
 }
 
 /** A file that has changed since the previous backup, and was checked. */
 export interface CheckedDump extends FoundFile {
   readonly name: string
-  /** False if it was written before `pre` started. */
+  /** False if the file was written before the `pre` hook started. */
   readonly isFromHook: boolean
   readonly isLikely: boolean
   readonly format?: string | undefined
@@ -50,7 +53,9 @@ export function knownDumps(earlier: readonly Receipt[], roots: readonly string[]
   return dumps.sort((a, b) => b.name.length - a.name.length)
 }
 
-/** Older receipts do not mark their dumps, and say only whether `pre` had skipped one. */
+/**
+ * Derives a dump record from an older receipt, which does not mark dumps and records only whether `pre` skipped one.
+ */
 function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRecord | undefined {
   const {database, identity, leftOut, mayBeEmpty, name, problem} = component
   const hasDumpShape = mayBeEmpty === true && identity === undefined && database === undefined
@@ -66,7 +71,7 @@ function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRe
 export interface Night {
   readonly known: readonly KnownDump[]
   readonly checked: readonly CheckedDump[]
-  /** Includes the unchanged files of the known dumps. */
+  /** The files that were found, including the unchanged files of known dumps. */
   readonly found: readonly FoundFile[]
   readonly startedAt: number
   readonly isFirstBackup: boolean
@@ -85,7 +90,10 @@ export function componentsOf(night: Night): Component[] {
   return [...written, ...[...skipped].flatMap((dump) => skippedDump(dump, night) ?? [])]
 }
 
-/** A new dump replaces the most similar one that has just stopped: it was renamed, or its name contains a weekday or a counter. */
+/**
+ * Returns the most similar known dump that is no longer written. The new dump replaces it: it was renamed, or its name
+ * contains a weekday or a counter.
+ */
 function predecessorOf({isLikely, name}: CheckedDump, skipped: ReadonlySet<KnownDump>): KnownDump | undefined {
   const isSimilar = (other: string): boolean =>
     (hasDumpName(name) && hasDumpName(other)) || (isLikely && posix.extname(name) === posix.extname(other))
@@ -106,18 +114,20 @@ function writtenDump(
   night: Night,
 ): Component {
   const writes = before?.writes ?? 0
-  // A dump that comes back after a gap may be a weekly one, so it has to prove again that it is written every time.
+  // Reset the streak of a dump that reappears after a gap. It may be a weekly dump, which is not expected in every
+  // backup.
   const streak = before === undefined || before.problem === NOT_WRITTEN ? 0 : before.streak
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
-  // A first backup has no history, and its hook must not be able to fail unnoticed the next time.
+  // Trust a likely dump right away in a first backup, so that a hook that fails in the second backup is noticed.
   const step = night.isFirstBackup && isLikely ? CONFIRMED : 1
   const counts = isFromHook
     ? {writes: Math.min(writes + step, CONFIRMED), streak: Math.min(streak + step, CONFIRMED)}
     : {writes, streak: streak < CONFIRMED ? 0 : streak}
   const format = files.find((file) => file.format !== undefined)?.format
   const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
-  // Losing the only file of a component is reported, which must not happen to a file that the application has written.
+  // Track a file only if it is a likely or confirmed dump. Otherwise, deleting an application's own file would be
+  // reported as a loss.
   const paths = isLikely || counts.writes >= CONFIRMED ? files.map(({path}) => path) : []
   return {
     name,
@@ -132,7 +142,10 @@ function writtenDump(
   }
 }
 
-/** Describes a dump that has not changed. That is a problem unless it is written only occasionally. */
+/**
+ * Returns the component for a dump that has not changed. That is a problem unless the dump is written only
+ * occasionally.
+ */
 function skippedDump(known: KnownDump, {found, startedAt}: Night): Component | undefined {
   const {format, name, streak, writes} = known
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)

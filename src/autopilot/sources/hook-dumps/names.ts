@@ -7,7 +7,7 @@ const TAR_NAME = /\.(?:tgz|tar(?:\.\w+)?)$/i
 const DUMP_WORD = /dump|backup|export/i
 /** Logs, also rotated ones, and the folders in which applications receive and cache files. */
 const APPLICATION_FILE = /(?:^|[/._-])logs?(?:[/._-]|$)|\.\d{1,3}\.\w+$|(?:^|\/)\.?(?:uploads?|cache|te?mp)\//i
-/** Files that get their name only when they are complete, and the files that backups stage. */
+/** Matches temporary files that are renamed once complete, and the files that backups stage. */
 const TEMPORARY_FILE = /\.(?:te?mp|part|partial|crdownload)$|^\/var\/tmp\/homelab-(?:\d{8}|process)-/i
 /** Dates with or without a time, and seconds since 1970. */
 const DATE = /(?:20\d\d[_.-]?\d\d[_.-]?\d\d|\d\d[_.-]\d\d[_.-]20\d\d)(?:[_.T-]?\d\d)?(?:[_.:-]?\d\d){0,2}|\d{10}/g
@@ -24,13 +24,14 @@ export function hasArchiveName(path: string): boolean {
   return ARCHIVE_NAME.test(path)
 }
 
-/** True for a database dump. A failed one may have no contents to recognize, so its name counts, too. */
+/** True for a database dump. The file name counts too, because a failed dump may have no recognizable contents. */
 export function isDatabaseDump(path: string, contents: Contents | undefined): boolean {
   return contents?.format?.isDatabaseDump === true || hasDumpName(path)
 }
 
 /**
- * Judges a file that was written while `pre` ran. A `possible` dump is an archive that the application may have written instead.
+ * Estimates whether a file that was written during the `pre` hook is a dump. `possible` means an archive that the
+ * application may have written instead.
  * @param root the backed-up path that contains the file
  */
 export function likelihoodOf(path: string, root: string, contents: Contents | undefined): 'likely' | 'no' | 'possible' {
@@ -48,12 +49,14 @@ export function likelihoodOf(path: string, root: string, contents: Contents | un
   return isArchive && hasArchiveName(path) ? 'possible' : 'no'
 }
 
-/** Returns a name that stays the same from day to day: `/srv/app/db-*.sql`. */
+/**
+ * Replaces the dates in a dump's path with `*`, so that the name stays the same from day to day: `/srv/app/db-*.sql`.
+ */
 export function undated(path: string, root: string): string {
   return root + path.slice(root.length).replaceAll(DATE, '*')
 }
 
-/** Returns a test for the paths that belong to a name. `*` stands for any text within one file or folder name. */
+/** Returns a test for the paths that match a dump's name pattern. `*` stands for any text within one path segment. */
 export function matcherOf(name: string): (path: string) => boolean {
   const pattern = name.replaceAll(/[$()+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll(/\*+/g, '[^/]*')
   const expression = new RegExp(`^${pattern}$`)

@@ -11,7 +11,7 @@ import {listHost, type LiveFile, type Site} from './survey.js'
 import {ENTER} from './swap.js'
 import {detached, parentOf, type Attributes, type Tree} from './tree.js'
 
-/** Returns the command that enters the parent of a path, and the quoted name of the path there. */
+/** Returns the shell command that enters the parent directory of a path, and the quoted name of the path within it. */
 function reach(path: ByteString): [enter: string, name: string] {
   return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
 }
@@ -20,7 +20,10 @@ export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): bool
   return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
 }
 
-/** Gives every path the wanted owner, mode and modification time. As with tar, only root restores owners. */
+/**
+ * Gives every path the wanted owner, mode and modification time. As with tar, only root restores owners. Fails like
+ * `runCommand`.
+ */
 export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Async<void> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
   function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
@@ -35,13 +38,13 @@ export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Asy
 
   function* commands(): Generator<ByteString> {
     yield ENTER
-    // The new mode of a directory may lock its owner out, so its contents come first.
+    // Process the contents of a directory before the directory itself, because its new mode may lock its owner out.
     for (const {hasMode, hasOwner, hasTime, path} of fixes.reverse()) {
       const {gid, mode, mtime, uid} = tree.get(path)!
       const [enter, name] = reach(path)
       yield enter
       if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
-      // With fewer digits, chmod keeps the setgid bit of a directory.
+      // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
       if (!hasMode) yield `[ -L ${name} ] || chmod ${mode!.toString(8).padStart(5, '0')} ${name}`
       if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name}`
     }
@@ -52,8 +55,8 @@ export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Asy
 }
 
 /**
- * Gives paths that were not replaced their ACLs and extended attributes, by copying those from empty files. This needs neither
- * setfacl nor setfattr on the host. Returns warnings.
+ * Restores the ACLs and extended attributes of paths that were not replaced, by copying them from empty placeholder
+ * files. This needs neither setfacl nor setfattr on the host. Returns warnings. Fails like `runCommand`.
  */
 export function setExtendedAttributes(site: Site, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
   if (paths.length === 0) return okAsync([])

@@ -10,7 +10,7 @@ import {databaseOf, detached, parentOf, shortChecksum, type Tree, type Wanted} f
 const SOME_FAILED = 123
 const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
 
-/** What a restore has to do. All paths are topmost: a directory stands for its contents. */
+/** The changes that a restore has to make. Only topmost paths are listed: a directory stands for its contents. */
 export interface Changes extends Survey {
   /** The paths that are moved aside. */
   readonly displaced: readonly ByteString[]
@@ -20,7 +20,7 @@ export interface Changes extends Survey {
 }
 
 export interface CompareOptions {
-  /** If false, files of the same size count as unchanged, so that the result is only a lower limit. */
+  /** If false, files of the same size count as unchanged, so the comparison may miss some changes. */
   readonly readsContents: boolean
   readonly onFile?: (file: LiveFile) => void
 }
@@ -30,7 +30,7 @@ export function compare(site: Site, tree: Tree, {onFile, readsContents}: Compare
   const groupOfInode = new Map<string, string>()
   const inodeOfGroup = new Map<string, string>()
 
-  /** True if the names that were seen so far share an inode exactly if they do so in the backup. */
+  /** True if a file's hard links on the host match those in the backup, as far as its names have been seen. */
   function hasSameLinks({linkGroup}: Wanted, {inode, links, path}: LiveFile): boolean {
     const group = linkGroup ?? path
     if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
@@ -42,7 +42,8 @@ export function compare(site: Site, tree: Tree, {onFile, readsContents}: Compare
   function matches(wanted: Wanted, file: LiveFile): boolean {
     if (file.type === 'symlink' && !isSameTarget(wanted.content, file.target)) return false
     if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
-    // Its other names may be outside of the service, where no owner or mode may change.
+    // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
+    // service.
     if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode))
       return false
     return hasSameLinks(wanted, file)
@@ -72,12 +73,15 @@ export function compare(site: Site, tree: Tree, {onFile, readsContents}: Compare
   })
 }
 
-/** restic before 0.17 replaces the bytes of a target that are not UTF-8. The link on the host is then better than the stored one. */
+/**
+ * Compares the targets of symbolic links. restic before 0.17 mangles targets that are not UTF-8, so the link on the
+ * host is then kept.
+ */
 function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
   return stored === present || stored === toBytes(toText(present))
 }
 
-/** The host computes the checksums, so that no contents cross the network. */
+/** Compares file contents by checksums that the host computes, so that no contents cross the network. */
 function compareContents(site: Site, tree: Tree): Async<void> {
   const candidates: ByteString[] = []
   for (const [path, wanted] of tree) {
@@ -101,7 +105,10 @@ function compareContents(site: Site, tree: Tree): Async<void> {
   })
 }
 
-/** A displaced journal is useless without its database, which the restored service is going to change. */
+/**
+ * Replaces an SQLite database whenever its journal is moved aside. The journal would be useless without the matching
+ * version of the database.
+ */
 function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   const journals = [...extras]
   for (const [path, {state}] of tree) if (state === 'different') journals.push(path)
@@ -111,7 +118,7 @@ function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
   }
 }
 
-/** The names of a file are restored together, so that they are linked again. */
+/** Replaces all hard links to a file together, so that they are linked again after the restore. */
 function replaceLinkGroups(tree: Tree): void {
   const changed = new Set<string | undefined>()
   for (const {linkGroup, state} of tree.values())

@@ -27,19 +27,27 @@ import {foreignFile, pipeInto} from '../unpack.js'
 import {queryScript, quote, runScript, type Host} from './host.js'
 import {detached, isPlainPath, measure, normalTime, parentOf, rebase, type Tree, type Wanted} from './tree.js'
 
-/** Also deletes the folders that killed restores of the same service have left. */
+/**
+ * Shell script that creates a temporary folder, and deletes those that killed restores of the same service have left.
+ */
 const CREATE_FOLDER = `find ${TEMPORARY}/ -maxdepth 1 -user "$(id -u)" -name "$name-??????" -mmin +1440 -exec rm -rf {} + 2>/dev/null || :
 printf '%s\\0' "$(mktemp -d "${TEMPORARY}/$name-XXXXXX")"`
 
-/** The data of a backup, or of the part of it at `path`. */
+/** The data of a backup, or of the file or folder at `path` in it. */
 export interface BackupSource {
   readonly path: string
   readonly stream: Stream
-  /** Preferred if it is set, because the tar archive of such a snapshot lacks hard links, FIFOs and exact times. */
+  /**
+   * Direct access to a restic snapshot. It is preferred to restic's tar archive, which lacks hard links, FIFOs and
+   * exact times.
+   */
   readonly snapshot: Snapshot['files']
 }
 
-/** Passes a new private folder on a host to `use`, and deletes it afterwards. */
+/**
+ * Passes a new private folder on a host to `use`, and deletes it afterwards. Fails like `runCommand`, or with the
+ * failure of `use`.
+ */
 export function withHostFolder<T>(host: Host, service: string, use: (folder: string) => Async<T>): Async<T> {
   const name = `homelab-restore-${encodeURIComponent(service)}`
   const action = `create a folder in ${TEMPORARY}`
@@ -50,7 +58,7 @@ export function withHostFolder<T>(host: Host, service: string, use: (folder: str
   })
 }
 
-/** Extracts an archive that is built in memory. */
+/** Extracts an archive that is built in memory. Fails like `pipeInto`. */
 export function unpack(archive: Chunks, program: Program, {programs}: Host): Async<void> {
   const read: Stream['read'] = (sink) => ResultAsync.fromPromise(sink(archive), sinkFailure).map(() => [])
   return pipeInto({read}, program, programs)
@@ -65,7 +73,7 @@ export function privateFile(path: ByteString, size: number): TarEntry {
   return {path, size, type: 'file', mode: 0o600, uid: 0, gid: 0, mtime: '0'}
 }
 
-/** Returns an entry with its data, as part of an archive. */
+/** Encodes a file's header and data for a tar archive. */
 export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
   const storedBytes = extentsOf(entry).reduce((sum, [, length]) => sum + length, 0)
   yield encodeHeader(entry)
@@ -87,7 +95,7 @@ export function readContents(source: BackupSource, service: string, host: Host, 
   async function add(entry: SnapshotEntry, take: Take | undefined): Promise<void> {
     const {path, type} = entry
     hasMetadata ||= path.startsWith(`${METADATA_FOLDER}/`)
-    // Overlapping paths are stored twice.
+    // Skip duplicates, which an archive contains if the backed-up paths overlap.
     if (tree.has(path) || isWithin(path, METADATA_FOLDER)) return
     if (!isPlainPath(path)) {
       escaping ??= path
@@ -140,7 +148,7 @@ export function readContents(source: BackupSource, service: string, host: Host, 
 /** Puts the contents of `METADATA_FOLDER` into a private folder on this machine. */
 function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: string, host: Host): Async<void> {
   const extracted = quote(folder + METADATA_FOLDER)
-  // Unlike a glob, find does not follow a link that the backup has in place of the folder.
+  // Use find instead of a glob, which would follow a symbolic link that the backup has in place of the folder.
   const move = `find ${extracted} -mindepth 1 -maxdepth 1 -exec mv -t ${quote(folder)} {} +`
   return snapshot
     .extract(folder, [METADATA_FOLDER])

@@ -21,11 +21,14 @@ export interface ExactRestore {
   readonly id: string
   /** When the backup was made, in ms since 1970. */
   readonly time: number
-  /** Called before the first change to the roots. Not called if they already equal the backup and no database is loaded. */
+  /**
+   * Called before the first change to the restored paths. Not called if they already match the backup and no database
+   * is loaded.
+   */
   onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
 }
 
-/** Finds the obstacles that are visible while the service still runs. Fails with `refused` or `no-capacity`. */
+/** Checks for obstacles to a restore while the service is still running. Fails with `refused` or `no-capacity`. */
 export function checkRestore({placement: {tree}, site}: Pick<ExactRestore, 'placement' | 'site'>): Async<void> {
   return compare(site, tree, {readsContents: false}).andThen((changes) =>
     discardStaged(site, changes).andThen(() => checkSpace(site, tree, changes)),
@@ -33,8 +36,9 @@ export function checkRestore({placement: {tree}, site}: Pick<ExactRestore, 'plac
 }
 
 /**
- * Makes the roots equal to the backup, and returns warnings. Changed files are first extracted beside the roots and then renamed,
- * so that a killed restore leaves no incomplete file in them.
+ * Makes the restored paths match the backup exactly, and returns warnings. Changed files are first extracted to a
+ * staging folder and then renamed, so that a killed restore leaves no incomplete file. Fails like `compare`, `stage`
+ * and `runCommand`.
  */
 export function restoreExactly(restore: ExactRestore): Async<string[]> {
   const {id, placement, site, source, time} = restore

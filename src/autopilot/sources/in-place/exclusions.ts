@@ -10,7 +10,7 @@ import {journalFolder} from './journal.js'
 import type {Placement} from './roots.js'
 import {rebase, type Root} from './tree.js'
 
-/** The signing keys of all installations, which no backup contains. */
+/** The path suffix of every installation's signing key. No backup contains these keys. */
 const KEYS = 'secrets/backup-key'
 
 /** Returns a test for the paths on the host that match the `exclude` patterns of a service. */
@@ -38,7 +38,10 @@ function expressionOf(pattern: string): RegExp {
   return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 'su')
 }
 
-/** A class that JavaScript does not understand matches any character, so that no excluded file is moved. */
+/**
+ * Converts a glob character class to a regular expression. An unsupported class matches any character, so that no
+ * excluded file is moved.
+ */
 function classOf(token: string): string {
   const source = token.replace(/^\[!/, '[^')
   try {
@@ -56,7 +59,7 @@ export async function ownPaths(
 ): Promise<ByteString[]> {
   const {cacheFolder, keyFile, stateFolder} = installation
   const names = roots.map(({name}) => toText(name))
-  // Another host may be this machine under another name, but its links are unknown.
+  // A remote host may be this machine under another name, but its symbolic links cannot be resolved from here.
   const searched = service.host === undefined ? names : []
   const locate = (file: string | undefined): ByteString[] =>
     file === undefined ? [] : namesOf(path.resolve(file), searched).flatMap((name) => pathsBelow(toBytes(name), roots))
@@ -68,7 +71,7 @@ export async function ownPaths(
   return [...state, ...others.flatMap((file) => locate(file))]
 }
 
-/** Returns the paths on the host for a name, if it lies below a root. */
+/** Translates a configured path to its locations on the host, if it lies below one of the restored paths. */
 export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
   return roots.flatMap((root) => {
     if (isWithin(name, root.name)) return rebase(name, root.name, root.path)

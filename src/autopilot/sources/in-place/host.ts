@@ -15,11 +15,11 @@ export interface Host {
 }
 
 interface Command {
-  /** Completes `cannot …` in the message of a failure. */
+  /** The action to name in a failure message, after the word "cannot". */
   readonly action: string
   readonly words: readonly string[]
   readonly input: Iterable<ByteString>
-  /** Ends each record of the output. Default: NUL. */
+  /** The separator that ends each record of the output. Default: NUL. */
   readonly separator?: string
   /** Exit codes that count as success. */
   readonly accepted?: readonly number[]
@@ -41,7 +41,7 @@ export function runCommand(
     const program = {command: 'env', args: ['LC_ALL=C', ...words], host}
     const running = programs.start(program)
     const {stdin, stdout} = running.process
-    // If the program stops reading, its exit code tells why.
+    // Ignore a broken pipe. If the program stops reading, its exit code gives the reason.
     const written = pipeline(batches(input), stdin).catch(() => {})
     const read = await ResultAsync.fromThrowable(async () => {
       for await (const record of splitRecords(stdout as Chunks, separator)) onRecord(record)
@@ -73,7 +73,7 @@ export function runScript(
   return runCommand(host, {action, words: ['sh', '-e'], input: input()}, onRecord)
 }
 
-/** Like `runScript`, and returns the records. */
+/** Runs shell commands and returns their output records. Fails like `runCommand`. */
 export function queryScript(host: Host, action: string, commands: Iterable<ByteString>): Async<ByteString[]> {
   const records: ByteString[] = []
   return runScript(host, action, commands, (record) => records.push(record)).map(() => records)

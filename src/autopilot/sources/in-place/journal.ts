@@ -14,12 +14,12 @@ import type {Attributes, Scope, Tree} from './tree.js'
 
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000
-/** The number of an attempt, and whether the restore has ended with it. */
+/** Matches a journal file name: the number of the attempt, and whether that attempt completed the restore. */
 const FILE_NAME = /^(\d{6})\.(open|done)\.json$/
 
-/** What one attempt at a restore in place is about to change. */
+/** The changes that one attempt at a restore in place is about to make. */
 export interface Attempt {
-  /** Also the name of its folders with displaced files. */
+  /** The ID of the attempt, which also names its folders for displaced files. */
   readonly id: string
   readonly backup: Backup
   readonly part?: BackupPart | undefined
@@ -30,7 +30,7 @@ export interface Attempt {
   readonly stores: readonly ByteString[]
   /** Each displaced path, and where it is moved. */
   readonly displaced: readonly (readonly [from: ByteString, to: ByteString])[]
-  /** The `blocks` of the paths that existed before. */
+  /** The paths that existed before the attempt, as the compressed `blocks` of a `Listing`. */
   readonly listing: readonly string[]
   /** The files of `ServiceFiles.describe` from before the restore. Absent if the service did not exist. */
   readonly description?: readonly (readonly [name: string, text: string])[] | undefined
@@ -88,7 +88,10 @@ export class Journal {
     this.#folder = parent && path.join(parent, `${encodeURIComponent(name)}-${owner.slice(0, 8)}`)
   }
 
-  /** Returns the attempts of the latest restore, oldest first. It includes the interrupted restores that it has replaced. */
+  /**
+   * Returns the attempts of the latest restore, oldest first, including those of the interrupted restores that it
+   * superseded.
+   */
   latest(): Async<Attempt[]> {
     return tryFiles('read the record of the last restore', () => this.#latestFiles().map((file) => readAttempt(file)))
   }
@@ -113,7 +116,7 @@ export class Journal {
     })
   }
 
-  /** Records that the latest restore is complete, and forgets old ones. */
+  /** Records that the latest restore is complete, and deletes the records of old restores. */
   complete(): Async<void> {
     return tryFiles('record the restore', () => {
       const last = this.#files().at(-1)

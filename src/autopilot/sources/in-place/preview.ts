@@ -3,7 +3,10 @@ import type {Async} from '../../catalog/payload.js'
 import type {RestorePlan, RestoreRequest} from '../../catalog/restorer.js'
 import type {Context} from './steps.js'
 
-/** Adds to the plan of a restore in place what is stopped and which paths are replaced, if the service has restore steps. */
+/**
+ * Adds the containers to stop and the paths to replace to the plan of a restore in place. Fails like
+ * `ServiceFiles.previewRestore`.
+ */
 export function withPreview(
   plan: RestorePlan,
   {autopilot: {programs}, files, service}: Context,

@@ -11,11 +11,11 @@ import {queryScript, quote, type Host} from './host.js'
 /** A folder on the host of the service with files that a restore has moved aside. */
 export interface Displaced {
   readonly folder: string
-  /** Directories are not counted. */
+  /** Number of displaced files, not counting directories. */
   readonly files: number
 }
 
-/** What a restore in place or its undo has done besides writing files. */
+/** The side effects of a restore in place or its undo, apart from the files that it wrote. */
 export interface Outcome {
   readonly displaced: readonly Displaced[]
   readonly canUndo: boolean
@@ -24,7 +24,7 @@ export interface Outcome {
   readonly warnings: readonly string[]
 }
 
-/** Counts the files in the folders that still exist and are not empty. */
+/** Counts the displaced files in each folder that still exists and is not empty. Fails like `runCommand`. */
 export function countDisplaced(host: Host, stores: readonly ByteString[]): Async<Displaced[]> {
   if (stores.length === 0) return okAsync([])
   const count = String.raw`count() {
@@ -41,13 +41,13 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Async
 export interface Report {
   readonly displaced?: readonly Displaced[]
   readonly undoCommand?: string
-  /** Deletes the displaced files for good. */
+  /** The command that permanently deletes the displaced files. */
   readonly deleteCommand?: string
   readonly databases?: readonly string[]
   readonly warnings?: readonly string[]
 }
 
-/** Returns the JSON fields of an outcome, and its `lines` for people. */
+/** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
 export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Report & {readonly lines?: string[]} {
   const {canUndo, databases, displaced, warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined

@@ -24,8 +24,8 @@ import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps
 const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
 
 /**
- * Makes the files of a service, or a part of them, equal to a backup. Nothing is stopped or changed before all data of the backup
- * has been read and verified. Fails with a `RestoreFailure`.
+ * Restores all or some files of a service in place, so that they match a backup exactly. Nothing is stopped or changed
+ * until all data of the backup has been read and verified. Fails with a `RestoreFailure`.
  */
 export function restoreFiles(context: Context, payload: Payload, request: Request): Async<Outcome> {
   const {autopilot, service} = context
@@ -42,7 +42,11 @@ export function restoreFiles(context: Context, payload: Payload, request: Reques
   })
 }
 
-/** @param metadataFolder absent for a part, which is restored without stopping the service or loading databases */
+/**
+ * Performs the restore in place.
+ * @param metadataFolder absent for a single file or folder, which is restored without stopping the service or loading
+ * databases
+ */
 function restore(context: Context, source: BackupSource, request: Request, metadataFolder?: string): Async<Outcome> {
   const {autopilot, service} = context
   const {programs, timing} = autopilot
@@ -116,7 +120,10 @@ function errWithUndo(failed: RestoreFailure, canUndo: boolean, service: string):
   return errAsync(canUndo ? {...failed, hint} : failed)
 }
 
-/** Returns the description with which an undo starts the service as it is now, or undefined if the service does not exist. */
+/**
+ * Returns the service's current metadata, which an undo needs to start it again. Undefined if the service does not
+ * exist.
+ */
 function describeService({autopilot, files, service}: Context): Promise<[string, string][] | undefined> {
   const described = files.describe?.(service, autopilot.programs) ?? okAsync(new Map<string, string>())
   return described.map((description) => [...description]).unwrapOr(undefined)

@@ -7,7 +7,10 @@ import {toText, type ByteString} from '../../programs/tar-format.js'
 import {queryScript, quote, type Host} from './host.js'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
-/** `resolve` prints the real path of a directory, and whether displaced files can be stored in it. `kind` prints a file type. */
+/**
+ * Shell functions. `resolve` prints the real path of a directory, and whether displaced files can be stored in it.
+ * `kind` prints a file type.
+ */
 const FUNCTIONS = String.raw`resolve() {
   readlink -mz -- "$1"
   store=$1/${DISPLACED_FOLDER}
@@ -24,7 +27,7 @@ kind() {
 }`
 
 export interface Limits {
-  /** The folders of the service: each one as the backup names it, and where it is on the host now. */
+  /** The folders of the service, as a map from the path in the backup to the current path on the host. */
   readonly allowed: ReadonlyMap<ByteString, ByteString>
   /** The paths that were backed up. The backup has no complete list of the directories above them, even if it has their entries. */
   readonly backedUp: readonly ByteString[]
@@ -33,9 +36,9 @@ export interface Limits {
 }
 
 export interface Placement {
-  /** None is inside another. */
+  /** The paths to restore. None of them is inside another. */
   readonly roots: readonly Root[]
-  /** The files by their paths on the host. Each of them is a root, or has its parent in the tree. */
+  /** The files to restore, by their paths on the host. Each one is either in `roots` or has its parent in the tree. */
   readonly tree: Tree
   /** Returns the path on the host for a path in the backup. */
   pathOf(stored: ByteString): ByteString | undefined
@@ -78,7 +81,7 @@ export function place(contents: Tree, limits: Limits, host: Host): Async<Placeme
   })
 }
 
-/** Removes and returns the directories that the backup or the config file only passes through. */
+/** Removes and returns the directories that are merely parents of the backed-up or configured paths. */
 function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   const complete = new Set(backedUp)
   const parents = new Set(backedUp.flatMap((path) => [...upwardsFrom(parentOf(path))]))
@@ -94,7 +97,7 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
   return above
 }
 
-/** Returns the stored paths whose location does not follow from that of their parent. */
+/** Returns the paths in the backup whose location on the host cannot be derived from their parent's location. */
 function startsOf(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {
     const folder = innermost(path, allowed)
@@ -131,7 +134,7 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): A
       if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
       const top = rebase(topName, parentOf(topName), parent)
       const gap = kinds.findIndex((kind) => kind !== 'directory')
-      // A deleted parent is restored, too.
+      // If a parent directory was deleted, restore that too.
       const start = between[gap] ?? stored
       const name = rebase(start, folder, topName)
       if (gap >= 0 && kinds[gap] !== 'missing') return err(obstacle(stored, `${toText(name)} is a ${kinds[gap]} now`))
@@ -142,7 +145,7 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): A
   })
 }
 
-/** The journals of a database that is a root itself are beside it. */
+/** Returns the journal files next to an SQLite database that is restored as a single file. */
 function journalsOf(root: Root): Root[] {
   const {name, path, stored, top} = root
   return JOURNAL_SUFFIXES.map((suffix) => ({
@@ -160,7 +163,7 @@ function connect(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failu
     if (roots.has(path)) continue
     const parent = parentOf(path)
     const type = tree.get(parent)?.type
-    // The loop also visits the entries that it adds.
+    // Adding a parent during the iteration is intended: the loop then visits it too.
     if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
     else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
   }

@@ -29,8 +29,8 @@ export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): vo
 }
 
 /**
- * Returns where a dump is loaded, or undefined if the backup may not choose that directory. The backup has no entry for it, so
- * this adds an empty one.
+ * Returns the directory into which a dump is loaded, or undefined if the backup names a directory that is not allowed.
+ * The backup has no entry for that directory, so an empty one is added.
  */
 export function claimDataDirectory(
   stored: ByteString,
@@ -51,14 +51,18 @@ export function claimDataDirectory(
 interface Read {
   readonly contents: Tree
   readonly allowed: ReadonlyMap<ByteString, ByteString>
-  /** By their stored paths. */
+  /** The data directories of database servers, by their paths in the backup. */
   readonly dataDirectories: readonly ByteString[]
   readonly metadataFolder: string | undefined
   /** See `RestoreSteps.kept`. */
   readonly kept: readonly string[]
 }
 
-/** Decides what the restore replaces and what it leaves alone. `skipped` are warnings about the latter. */
+/**
+ * Decides which paths a restore replaces and which it skips. `skipped` has the warnings about the latter. Fails with
+ * `not-found` if the backup lacks the requested path, and with `refused` if it cannot be restored to the service's
+ * folders.
+ */
 export function siteOf(
   {autopilot, files, service}: Context,
   request: Request,
@@ -82,8 +86,8 @@ export function siteOf(
     const placement = yield* place(contents, {allowed, backedUp, foreign}, {host, programs})
     const {pathOf, roots, tree} = placement
     if (roots.length === 0)
-      return fail('not-found', `the backup has none of the present folders of ${name}`, {
-        hint: 'To inspect it: --to DIR',
+      return fail('not-found', `the backup has none of the current folders of ${name}`, {
+        hint: 'To inspect the backup, restore it with --to DIR',
       })
 
     const loaded = dataDirectories.flatMap((path) => pathOf(path) ?? [])
@@ -129,7 +133,10 @@ export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 
   return pathsOf(servers).flatMap((path) => pathOf(path) ?? [])
 }
 
-/** Returns warnings about the dumps of a hook, if they are all that the backup has of a database server. */
+/**
+ * Returns a warning for each hook dump that must be loaded by hand, because the backup has nothing else of its database
+ * server.
+ */
 export function unloadedDumps({backup: {components = []}, part}: Request): string[] {
   const hasServer = components.some(({database}) => database !== undefined && database.engine !== 'sqlite')
   if (part !== undefined || hasServer) return []

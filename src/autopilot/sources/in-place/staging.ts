@@ -26,7 +26,7 @@ const SPACE = String.raw`space() {
   printf '%s %s\0' "$(stat -c %d -- "$folder")" "$(stat -f -c '%b %f %a %S' -- "$folder")"
 }`
 
-/** Deletes the staged files of a service, and the store if nothing else is in it. */
+/** Shell function that deletes the staged files of a service, and their parent folder if it is then empty. */
 const DISCARD = `discard() {
   if [ -d "$1" ] && [ ! -L "$1" ] && cd -P -- "$1" 2>/dev/null && [ "$PWD" = "$1" ]; then
     [ -L "$2" ] || [ ! -d "$2" ] || find "$2" -type d '!' -perm -700 -exec chmod u+rwx {} ';'
@@ -36,12 +36,15 @@ const DISCARD = `discard() {
   fi
 }`
 
-/** The name is the same for each restore of a service, so that the next one finds the leftovers of a killed one. */
+/**
+ * Returns the name of a service's staging folder. It never varies, so that the next restore finds the leftovers of a
+ * killed one.
+ */
 function stagingName({service}: Site): string {
   return `incoming-${encodeURIComponent(service)}`
 }
 
-/** Deletes all files that this or an earlier restore has staged. */
+/** Deletes all files that this or an earlier restore has staged. Fails like `runCommand`. */
 export function discardStaged(site: Site, {boundaries}: Survey): Async<void> {
   const tops = site.roots.map(({top}) => top)
   const inner = [...boundaries].filter((boundary) => tops.some((top) => isWithin(boundary, top)))
@@ -84,8 +87,9 @@ export function checkSpace(site: Site, tree: Tree, changes: Changes): Async<void
 }
 
 /**
- * Extracts the changed files into private folders on their filesystems, and returns where each incoming path is. The folders are new,
- * so they contain no links of the live tree.
+ * Extracts the changed files into private staging folders on their target filesystems, and returns the staged location
+ * of each path. The folders are new, so they contain no symbolic links from the live data. Fails with the failure of
+ * reading the backup, or like `runCommand`.
  */
 export function stage(
   site: Site,
@@ -102,7 +106,10 @@ export function stage(
   }
 
   const extractedPath = (path: ByteString): ByteString => folderOf(path) + (source.snapshot ? storedPath(path) : path)
-  /** restic extracts a root under its stored name, which may differ from its name on the host. */
+  /**
+   * Returns the staged location of a path. restic extracts a path under its name in the backup, which may differ from
+   * its name on the host.
+   */
   function stagedPath(path: ByteString): ByteString {
     const extracted = extractedPath(path)
     return extracted.endsWith(path.slice(path.lastIndexOf('/'))) ? extracted : `${folderOf(path)}/_renamed${path}`
@@ -127,7 +134,10 @@ export function stage(
     yield ARCHIVE_END
   }
 
-  /** Creates the directories for which the backup has no entry, and gives renamed roots their names. */
+  /**
+   * Yields the shell commands that create directories without an entry in the backup, and rename paths whose name
+   * differs on the host.
+   */
   function* completions(): Generator<ByteString> {
     for (const [path, {mode, state, type}] of tree)
       if (type === 'directory' && mode === undefined && state !== 'same') yield `mkdir -p ${quote(extractedPath(path))}`
@@ -145,7 +155,7 @@ export function stage(
       yield* extractFrom(source.stream, changedEntries, unpackingProgram('/', site.host), site)
     } else {
       for (const [base, paths] of byBase) {
-        // The names of a file stay together, because a long list is split.
+        // A long list of paths is split into several commands, so keep the hard links to one file in the same group.
         const groups = groupBy(paths, (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))

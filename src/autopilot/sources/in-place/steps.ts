@@ -22,12 +22,19 @@ export interface Steps extends RestoreSteps {
   readonly stopsService: boolean
 }
 
-/** Returns the folders and files that a restore in place may write to, unless the service has its own steps. */
+/**
+ * Returns the folders and files that a restore in place may write to, unless the service has its own steps. Fails like
+ * `ServiceFiles.restorable` or `ServiceFiles.paths`.
+ */
 export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
 }
 
-/** @param backup absent for a part of the files, which is restored while the service runs */
+/**
+ * Returns the steps that stop and start a service around a restore. Fails like `ServiceFiles.prepareRestore` or
+ * `restorableOf`.
+ * @param backup absent for a single file or folder, which is restored while the service runs
+ */
 export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
   const {autopilot, files, service} = context
   const {programs} = autopilot
@@ -80,7 +87,7 @@ export function whileStopped<T>(
 }
 
 /**
- * Fails with `refused` if a program is still using a database below the roots.
+ * Fails with `refused` if a program is still using a database within the restored paths.
  * @param directories data directories that count even if their contents are no longer recognizable
  */
 export function checkDatabasesClosed(site: Site, directories: readonly ByteString[]): Async<void> {

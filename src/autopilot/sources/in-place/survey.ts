@@ -25,7 +25,10 @@ import {
 const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
 
-/** By the letters of find. The listing adds `P` for a protected path, and `U` for a directory that it cannot read. */
+/**
+ * File types by the letters that find prints. The listing adds `P` for a protected path, and `U` for an unreadable
+ * directory.
+ */
 const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
 
 const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
@@ -39,7 +42,7 @@ export interface Site extends Host, Scope {
 export interface LiveFile extends Attributes {
   readonly path: ByteString
   readonly type: string
-  /** Seconds since 1970. */
+  /** The time of the last status change, in seconds since 1970. */
   readonly ctime: number
   readonly size: number
   readonly device: string
@@ -51,15 +54,18 @@ export interface LiveFile extends Attributes {
 export interface Survey {
   /** True if the user on the host can change owners. */
   readonly isSuperuser: boolean
-  /** The topmost paths that are not wanted, and can be moved without an excluded path. */
+  /** The topmost paths that are not in the backup, and can be moved aside without moving an excluded path. */
   readonly extras: readonly ByteString[]
   /** Mount points and subvolumes, across which a file cannot be renamed. */
   readonly boundaries: ReadonlySet<ByteString>
-  /** Paths that cannot be moved, because they are or contain a boundary or a protected path. */
+  /** Paths that cannot be moved, because they are or contain a mount point, a subvolume or a protected path. */
   readonly pinned: ReadonlySet<ByteString>
 }
 
-/** Reports everything in the roots, each directory before its contents. Follows no link. */
+/**
+ * Lists everything within the restored paths on the host, each directory before its contents. Follows no symbolic
+ * links. Fails like `runCommand`.
+ */
 export function listHost(
   site: Site,
   onFile: (file: LiveFile) => void,
@@ -105,9 +111,10 @@ function parseFile(record: string, target: ByteString): LiveFile {
 }
 
 /**
- * Compares the host with a tree, and sets the `state` of each wanted path. Changes nothing on the host.
- * @param matches decides about a file of the wanted type; directories always match
- * @param onFile called for everything in the roots
+ * Compares the files on the host with those to restore, and sets the `state` of each path in `tree`. Changes nothing on
+ * the host. Fails like `runCommand`.
+ * @param matches compares a file that has the expected type; directories always match
+ * @param onFile called for everything within the restored paths
  */
 export function survey(
   site: Site,
@@ -171,12 +178,15 @@ export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Re
     'refused',
     `cannot replace ${toText(stuck)}: it is or contains a mount point, backups or displaced files`,
     {
-      hint: 'Unmount it or move it elsewhere, and run the same command again',
+      hint: 'Unmount the disk or move those files elsewhere, and run the same command again',
     },
   )
 }
 
-/** Returns the directory whose `DISPLACED_FOLDER` a path can be renamed into. It is beside the root if possible. */
+/**
+ * Returns the directory whose `DISPLACED_FOLDER` can receive a path by a rename. The parent of the restored path is
+ * preferred.
+ */
 export function baseOf(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
   const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!
   const boundary = innermost(parentOf(path), boundaries)
@@ -184,7 +194,7 @@ export function baseOf(path: ByteString, roots: readonly Root[], {boundaries}: S
   return hasUsableParent || path === top ? parentOf(top) : top
 }
 
-/** The devices of these directories reveal a subvolume at or above a root. */
+/** Returns the parent directories whose device numbers reveal a subvolume at or above a restored path. */
 function parentsToInspect(roots: readonly Root[]): ByteString[] {
   const parents = roots.flatMap(({path, top}) =>
     [...upwardsFrom(path)].filter((folder) => folder !== path && isWithin(folder, parentOf(top))).reverse(),
@@ -199,14 +209,20 @@ function addWithParents(path: ByteString, paths: Set<ByteString>): void {
   }
 }
 
-/** @param paths each directory directly before its contents */
+/**
+ * Drops the paths that lie inside another listed path.
+ * @param paths each directory directly before its contents
+ */
 function topmost(paths: readonly ByteString[]): ByteString[] {
   const found: ByteString[] = []
   for (const path of paths) if (found.length === 0 || !isWithin(path, found.at(-1)!)) found.push(path)
   return found
 }
 
-/** Bind mounts count, too: they may have the same device as their parent. */
+/**
+ * Returns the mount points in a mount table. This includes bind mounts, which may have the same device number as their
+ * parent.
+ */
 function mountPointsIn(table: string): ByteString[] {
   const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
   return table.split('\n').flatMap((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape) ?? [])

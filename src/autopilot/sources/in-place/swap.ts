@@ -8,16 +8,22 @@ import {quote, runScript} from './host.js'
 import {baseOf, type Site, type Survey} from './survey.js'
 import {parentOf, rebase} from './tree.js'
 
-/** How many files one command names. */
+/** Maximum number of file names in one shell command. */
 const MAX_NAMES = 200
 
-/** Enters a directory unless a symbolic link leads there. Later commands use relative names, so no link can redirect them. */
+/**
+ * Shell function that enters a directory unless its path has a symbolic link. Later commands use relative names, so no
+ * link can redirect them.
+ */
 export const ENTER = `enter() {
   cd -P -- "$1"
   [ "$PWD" = "$1" ] || { printf '%s is behind a symbolic link\\n' "$1" >&2; exit 1; }
 }`
 
-/** Only root can move a read-only directory, or files in it. The attributes are set again afterwards. */
+/**
+ * Shell functions that move files. They make read-only directories writable first, since only root could move them
+ * otherwise. The modes are restored afterwards.
+ */
 const MOVE = `unlock() {
   [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
 }
@@ -38,8 +44,8 @@ displace() {
 }`
 
 /**
- * Creates and enters the private folder in a directory. A container that changes the owner of all of its files may have taken it
- * over. Some filesystems have no owners or modes.
+ * Shell function that creates and enters the private folder for displaced files. A container that runs chown on all its
+ * files may have taken the folder over, and some filesystems have no owners or modes.
  */
 export const OPEN_STORE = `open_store() {
   [ -d "$1" ] || mkdir -p -- "$1"
@@ -50,10 +56,13 @@ export const OPEN_STORE = `open_store() {
 }`
 
 export interface Moves {
-  /** Names the folders that receive the displaced files. */
+  /** The name of the folders that receive the displaced files. */
   readonly id: string
   readonly displaced: readonly ByteString[]
-  /** For each path, the file on the same filesystem that takes its place. Both have the same name. */
+  /**
+   * For each path to replace, the staged file that takes its place. Both have the same name and are on the same
+   * filesystem.
+   */
   readonly incoming: ReadonlyMap<ByteString, ByteString>
 }
 
@@ -77,8 +86,9 @@ export function createStores(site: Site, found: Survey, {displaced, id}: Omit<Mo
 }
 
 /**
- * Moves paths aside, and others into their place, only by renaming them. One script does both, one directory at a time, so that a
- * host can replace the files that it needs for a login. An interruption does not stop it.
+ * Moves the old paths aside and the staged ones into place, using only renames. One script does both, a directory at a
+ * time, so that even the files needed for an SSH login can be replaced. An interruption does not stop the script. Fails
+ * like `runCommand`.
  */
 export function swap(site: Site, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
   // A path that did not exist during the comparison may have been created since.
@@ -101,7 +111,7 @@ export function swap(site: Site, found: Survey, {displaced, id, incoming}: Moves
 
   function* commands(): Generator<ByteString> {
     yield* [ENTER, MOVE, "trap '' HUP INT TERM"]
-    // Parents come first, so that whatever is in the way of a directory is gone before that directory is entered.
+    // Process parents first, so that a file in the way of a directory is gone before that directory is entered.
     for (const directory of [...byDirectory.keys()].sort()) {
       const paths = byDirectory.get(directory)!
       for (let start = 0; start < paths.length; start += MAX_NAMES)

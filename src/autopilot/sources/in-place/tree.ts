@@ -13,23 +13,23 @@ export interface Attributes {
   readonly mode: number
   readonly uid: number
   readonly gid: number
-  /** Seconds since 1970, as a decimal number without trailing zeros. */
+  /** The modification time in seconds since 1970, as a decimal number without trailing zeros. */
   readonly mtime: string
 }
 
-/** What a path has to be after a restore. Without attributes, it keeps those that it has. */
+/** The state that a path must have after a restore. If no attributes are given, the path keeps its current ones. */
 export interface Wanted extends Partial<Attributes> {
   readonly type: string
   readonly size?: number
-  /** The size without holes. */
+  /** The size of the file, not counting sparse holes. */
   readonly dataBytes?: number
   /** The checksum of a file, or the target of a symbolic link. Absent if it is unknown. */
   readonly content?: string | undefined
   /** The extended attributes and ACLs of the `TarEntry`, as JSON. */
   readonly extended?: string | undefined
-  /** Equal for all names of a file with hard links. */
+  /** An ID that all hard links to one file share. */
   linkGroup?: string | undefined
-  /** Set if the path is replaced as a whole, whatever is there. */
+  /** Set if the path must be replaced entirely, without comparing its current contents. */
   isForced?: true
   /** The result of the latest comparison with the host. */
   state: 'different' | 'missing' | 'same'
@@ -37,7 +37,7 @@ export interface Wanted extends Partial<Attributes> {
 
 export type Tree = Map<ByteString, Wanted>
 
-/** One of the paths that a restore makes equal to the backup. */
+/** A top-level path that a restore makes match the backup. */
 export interface Root {
   /** The path in the backup. */
   readonly stored: ByteString
@@ -51,12 +51,12 @@ export interface Root {
   readonly hasUsableParent: boolean
 }
 
-/** The part of a host that a restore works on. */
+/** The paths on a host that a restore works on. */
 export interface Scope {
   readonly roots: readonly Root[]
   /** Paths that are neither read, moved nor written. */
   readonly protectedPaths: readonly ByteString[]
-  /** Directories that a database is loaded into. No pattern keeps a file in them. */
+  /** Directories that a database is loaded into. Exclude patterns do not protect the files in them. */
   readonly dataDirectories: readonly ByteString[]
   /** The patterns from the config file. */
   readonly exclude: readonly string[]
@@ -78,7 +78,7 @@ export function innermost(path: ByteString, folders: {has(path: ByteString): boo
   return undefined
 }
 
-/** Returns where a path within the folder `from` is if that folder is at `to`. */
+/** Rewrites a path within the folder `from` to the same relative path within `to`. */
 export function rebase(path: ByteString, from: ByteString, to: ByteString): ByteString {
   if (from === to) return path
   if (path === from) return to

@@ -35,7 +35,7 @@ export function lastRestore(context: Context): Async<UndoableRestore> {
     const deleted = stores.find((store) => !found.has(store))
     if (deleted !== undefined)
       return fail('not-found', `cannot undo the last restore of ${service.name}: ${toText(deleted)} no longer exists`)
-    // Attempts at different parts have no common path to report.
+    // Report a single path only if all attempts restored the same one.
     const part = attempts.every((attempt) => attempt.part?.path === last.part?.path) ? last.part : undefined
     return ok({id: first.id, backup: last.backup, ...(part !== undefined && {part})})
   })
@@ -50,7 +50,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
   const journal = new Journal(autopilot, service)
   return journal.latest().andThen((attempts) => {
     const [first] = attempts
-    // An undo that was interrupted at its very end must not revert the restore before.
+    // Check the ID, so that repeating an undo that was interrupted at its very end does not revert the previous restore
+    // too.
     if (first?.id !== id)
       return okAsync({...NOTHING, warnings: [`${id} is no longer the last restore, so nothing was changed`]})
     const site = siteOf(context, first)
@@ -59,7 +60,8 @@ export function undoRestore(context: Context, id: string): Async<Outcome> {
     const revertAll = (): Async<void> =>
       safeTry(async function* () {
         const directories = attempts.flatMap(({scope}) => scope.dataDirectories)
-        // The scratch server of a killed restore may still be running, if its host has not noticed the lost connection.
+        // The temporary database server of a killed restore may still be running, if its host has not noticed the lost
+        // connection.
         const host = new Shell(site.programs, site.host, undefined)
         for (const directory of directories) await removeScratchContainer(toText(directory), host)
         yield* checkDatabasesClosed(site, directories)
@@ -96,8 +98,9 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
 }
 
 /**
- * The service is started as it was before the restore. If it did not exist then, it stays stopped.
- * @param attempt absent if only parts were restored, for which the service is not stopped
+ * Returns the steps that stop the service for an undo, and start it as it was before the restore. A service that did
+ * not exist then stays stopped.
+ * @param attempt absent if only single files or folders were restored, for which the service is not stopped
  */
 function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): Async<Steps> {
   if (attempt === undefined)
@@ -118,7 +121,10 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
     .map((steps) => (description === undefined ? {...steps, start: () => okAsync([])} : steps))
 }
 
-/** @param stores receives the folders with the files that this moves aside */
+/**
+ * Reverts one attempt at a restore.
+ * @param stores receives the folders with the files that this moves aside
+ */
 function revert(site: Site, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
     const tree = treeBefore(attempt)

@@ -39,7 +39,8 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
 }
 
 /**
- * Returns a source that touches the server only while its array is started, and that knows the several names of a share.
+ * Wraps a source so that it accesses the Unraid server only while the array is started, and recognizes all paths of a
+ * share.
  * @param files absent if the source does not read ordinary files
  */
 export function onArray(
@@ -53,7 +54,10 @@ export function onArray(
   const {databases, sandbox, survey} = plain
   const destinations = files === undefined ? [] : destinationFolders(service, settings)
 
-  /** Excluding a folder of a share excludes it on every disk, and so does storing backups in it. */
+  /**
+   * Extends the exclusions to every disk: a share's folder that is excluded, or holds backups, is excluded under all of
+   * its paths.
+   */
   function withAliases(state: ServerState): ServiceSettings {
     const excluded = [...service.exclude.filter((pattern) => isWithin(pattern, '/mnt/user')), ...destinations]
     return {
@@ -78,7 +82,9 @@ export function onArray(
     })
   }
 
-  /** A path on one pool or disk does not show the files that the mover has moved to another one. */
+  /**
+   * Reports the files that a backup of one pool or disk misses, because Unraid's mover has moved them to another one.
+   */
   function leftOut(components: readonly Component[], state: ServerState): Async<Component[]> {
     const roots = files === undefined ? [] : rootsOf(components)
     const others = settings.services.filter(
@@ -152,7 +158,8 @@ export function onArray(
         safeTry(async function* () {
           yield* checkSeparate()
           const result = await source.capture(context, use)
-          // If the array was stopped in the meantime, the shares have looked empty since then.
+          // Check the array again after the backup. If it was stopped in the meantime, the shares looked empty from
+          // then on.
           if (!autopilot.signal.aborted) yield* requireArray(service, programs)
           const captured = yield* result
           const more = yield* leftOut(captured.components, state)
@@ -168,7 +175,7 @@ function rootsOf(components: readonly Component[]): string[] {
   return outermost(stored.filter(({paths}) => paths === undefined).map(({name}) => name))
 }
 
-/** Returns the parts of the roots that are at or below a path. */
+/** Returns the portions of the backed-up folders that are at or below a given path. */
 function pathsWithin(roots: readonly string[], path: string): string[] {
   return roots.some((root) => isWithin(path, root)) ? [path] : roots.filter((root) => isWithin(root, path))
 }

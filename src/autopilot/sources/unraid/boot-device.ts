@@ -13,13 +13,16 @@ import type {ServiceFiles} from '../kind.js'
 import {checkPaths} from '../paths.js'
 
 const BOOT = '/boot'
-/** The version of Unraid from before the last upgrade. */
+/** The folders with the Unraid version from before the last upgrade. */
 const PREVIOUS_VERSIONS = ['/boot/previous', '/boot/prev']
-/** An older assignment may name a data disk as parity, which Unraid would then overwrite. */
+/**
+ * The files with Unraid's disk assignments. An older version may name a data disk as parity, which Unraid would then
+ * overwrite.
+ */
 const ASSIGNMENTS = ['/boot/config/super.dat', '/boot/config/pools']
 
 export const bootFiles: ServiceFiles = {
-  // If the device has dropped off the bus, its mount point is an empty folder.
+  // If the boot device has disconnected, its mount point is an empty folder.
   paths: async (service, programs) => checkPaths(service, [`${BOOT}/config`], programs).map(() => [BOOT]),
   describe: (service, programs) =>
     diskAssignments(service, programs).map((lines) => new Map([['disk-assignments.txt', `${lines.join('\n')}\n`]])),

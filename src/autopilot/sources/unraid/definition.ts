@@ -14,11 +14,17 @@ import {readMetadataFile} from '../docker/record.js'
 /** Name of the file in `METADATA_FOLDER` with Unraid's definition of a container. It may contain passwords. */
 export const DEFINITION_FILE = 'unraid.json'
 
-/** Has a line `NAME [SECONDS]` for each container, in the order in which they start. It is lost with the Docker image. */
+/**
+ * Unraid's autostart file, with a line `NAME [SECONDS]` per container in start order. It is lost together with Docker's
+ * disk image.
+ */
 const AUTOSTART = '/var/lib/docker/unraid-autostart'
 const READ_AUTOSTART = `[ ! -e ${AUTOSTART} ] || cat ${AUTOSTART} || exit; printf '\\0'`
 
-/** Replaces the line of the container $1 by the line $2, behind the last of the containers in $3. Restores may run in parallel. */
+/**
+ * Shell script that replaces the autostart line of container $1 with $2, placed after the containers in $3. It locks
+ * the folder, because restores may run in parallel.
+ */
 const WRITE_AUTOSTART = `file=${AUTOSTART}
 exec 9<"\${file%/*}" && flock 9 && touch "$file" || exit
 awk -v name="$1" -v line="$2" -v earlier=" $3 " '
@@ -26,7 +32,10 @@ awk -v name="$1" -v line="$2" -v earlier=" $3 " '
   END { for (i = 0; i <= count; i++) { if (i) print lines[i]; if (i == position && line != "") print line } }
 ' "$file" >"$file.homelab" && mv "$file.homelab" "$file"`
 
-/** Makes the input the template $1. The templates in the other arguments get an extension that Unraid ignores. */
+/**
+ * Shell script that writes its input to the template $1. The templates in the other arguments get an extension that
+ * Unraid ignores.
+ */
 const WRITE_TEMPLATE = `file=$1; shift
 umask 077 && mkdir -p -- "\${file%/*}" && cat >"$file.homelab" && [ "$(wc -c <"$file.homelab")" -eq "$0" ] || exit
 for old; do mv -- "$old" "$old.displaced" || exit; done
@@ -39,7 +48,10 @@ const FILE_NAME = /^\w[\w .-]*\.xml$/
 const definitionSchema = z.object({
   version: z.literal(1),
   template: z.object({file: z.string().check(z.regex(FILE_NAME)), text: z.string()}),
-  /** Absent if the container does not start with the array. `after` lists those that start before it. */
+  /**
+   * The autostart entry. Absent if the container does not start with the array. `after` lists the containers that start
+   * before it.
+   */
   autostart: z.optional(
     z.object({
       after: z.array(z.string().check(z.regex(CONTAINER_NAME))),
@@ -49,13 +61,16 @@ const definitionSchema = z.object({
 })
 type Autostart = z.infer<typeof definitionSchema>['autostart']
 
-/** What Unraid knows about a container besides Docker's own record. */
+/** Unraid's own data about a container: its template and autostart entry. */
 export interface Definition {
   readonly template: Template
   readonly autostart: Autostart
 }
 
-/** Returns the template of a container, the reason why it has none, or undefined if Unraid did not create the container. */
+/**
+ * Returns the template of a container, the reason why it has none, or undefined if Unraid did not create the container.
+ * Fails like `Programs.run`.
+ */
 export function currentTemplate(server: Server, name: string): Async<Template | string | undefined> {
   return safeTry(async function* () {
     const container = yield* findContainer(server, name)
@@ -64,7 +79,9 @@ export function currentTemplate(server: Server, name: string): Async<Template | 
   })
 }
 
-/** Returns the text of `DEFINITION_FILE` for a container, or undefined if it has no template. */
+/**
+ * Returns the text of `DEFINITION_FILE` for a container, or undefined if it has no template. Fails like `Programs.run`.
+ */
 export function describeDefinition(server: Server, name: string): Async<string | undefined> {
   return safeTry(async function* () {
     const template = yield* currentTemplate(server, name)
@@ -98,8 +115,8 @@ export function readDefinition(name: string, metadata: Metadata, programs: Progr
 }
 
 /**
- * Gives a container its template and its autostart entry back, and returns warnings. The template is not restored like other
- * files, because Unraid would also find the displaced one in a subfolder.
+ * Gives a container its template and its autostart entry back, and returns warnings. The template is not restored like
+ * other files, because Unraid would also find the displaced one in a subfolder. Fails like `Programs.run`.
  */
 export function writeDefinition({host, programs}: Server, {autostart, template}: Definition): Async<string[]> {
   const {name, text} = template

@@ -55,7 +55,8 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
     ...restore,
     paths: async (service, programs) => paths(service, programs),
 
-    // The plugin's folder is on the boot device by default, where a backup alone may not choose to write.
+    // Allow the Compose plugin's folder explicitly. It is on the boot device by default, where a restore would
+    // otherwise refuse to write.
     async restorable(service, programs) {
       const current = paths(service, programs)
       if (service.compose === undefined) return current
@@ -93,14 +94,17 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
   return extended
 }
 
-/** Reconnects the containers that use the network of a service's container. Compose does that for its own projects. */
+/**
+ * Reconnects the containers that use the network of a service's container. Compose does that for its own projects.
+ * Fails like `reconnectNetworkUsers`.
+ */
 export function reconnect({container, host}: ServiceSettings, programs: Programs): Async<void> {
   return container === undefined ? okAsync() : reconnectNetworkUsers({host, programs}, container)
 }
 
 /**
- * Returns the project of the Compose plugin that a service means, if there is one. A project that was never seen running has no
- * containers to tell its options, so those of the plugin are recorded instead.
+ * Returns the Compose plugin's project for a service, if there is one. If the project was never seen running, no
+ * container reveals its Compose options, so the plugin's options are recorded. Fails like `readComposePlugin`.
  */
 export function pluginProject(service: ServiceSettings, programs: Programs): Async<PluginProject | undefined> {
   const {compose: path, host, project: name} = service
@@ -116,7 +120,10 @@ export function pluginProject(service: ServiceSettings, programs: Programs): Asy
   })
 }
 
-/** Lets Unraid create the container. If its template would not give the recorded container, Docker's record is used after all. */
+/**
+ * Lets Unraid create a container from its template. If the template would not reproduce the recorded container,
+ * Docker's record is used instead.
+ */
 function fromTemplate(definition: Definition): Recreate {
   const {template} = definition
   return (record, images, server) =>
@@ -137,7 +144,7 @@ function fromTemplate(definition: Definition): Recreate {
         return recreateContainers(record, images, server).map(() => warnings)
 
       if (present !== undefined && !isManaged(present.labels))
-        return withoutUnraid('Unraid would delete the present container')
+        return withoutUnraid('Unraid would delete the current container')
       if (mounts.some((mount) => isAnonymousVolume(mount))) return withoutUnraid('it has an anonymous volume')
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)

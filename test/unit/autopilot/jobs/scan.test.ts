@@ -268,7 +268,7 @@ describe('scanning a destination', () => {
         'another computer (attic)',
         'an unknown computer',
         'another host (root@pve1)',
-        'another autopilot file',
+        'another config file',
       ])
       expect(lab.status()).to.include({backup: 'missing'})
       await lab.nights(3)

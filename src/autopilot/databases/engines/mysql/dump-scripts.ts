@@ -1,7 +1,10 @@
 // Shell scripts for MariaDB and MySQL. A script names the kind of its failure at the start of its error message.
 import {shellWord} from '../../../../domain/text/shell-words.js'
 
-/** MariaDB 11 images have only the `mariadb` names of the programs, and MySQL has only the `mysql` names. */
+/**
+ * The start of every MySQL script, which finds the programs. MariaDB 11 images have only the `mariadb` names, and MySQL
+ * has only the `mysql` names.
+ */
 export const COMMON = `PATH=$PATH:/usr/sbin:/usr/libexec
 unset MYSQL_HOST MARIADB_HOST MYSQL_PWD
 fail() {
@@ -117,12 +120,15 @@ export const VARIABLES = [
   'default_authentication_plugin',
 ]
 
-/** No known password has this hash. */
+/** A password hash that no known password matches. */
 export const UNUSABLE_HASH = `*${'0'.repeat(40)}`
 
 export const SYSTEM_SCHEMAS = ['mysql', 'sys', 'information_schema', 'performance_schema']
 
-/** Other engines keep their rows in memory, in other tables or on other servers. */
+/**
+ * The storage engines that keep rows in the data directory. Others keep them in memory, in other tables or on other
+ * servers.
+ */
 const STORING_ENGINES = ['InnoDB', 'MyISAM', 'Aria', 'CSV', 'ARCHIVE', 'ROCKSDB']
 
 const sqlList = (words: readonly string[]): string => words.map((word) => `'${word}'`).join(', ')
@@ -166,7 +172,10 @@ SELECT CONCAT('CREATE USER IF NOT EXISTS ', account, ' ', @no_login, '; GRANT AL
   WHERE name NOT IN (${sqlList(SYSTEM_SCHEMAS)}) AND definer <> '' AND HEX(definer) <> HEX(@existing)
 ) AS definers ORDER BY 1`
 
-/** Prints a dump. Arguments: as for `LOGIN`, then the setting `accounts`, then the arguments of the dump program. */
+/**
+ * Shell script that prints a dump. Its arguments are those of `LOGIN`, then the `accounts` setting, then the arguments
+ * of the dump program.
+ */
 export const DUMP = `${LOGIN}
 accounts=$1 existing="''"
 shift

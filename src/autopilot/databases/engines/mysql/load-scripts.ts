@@ -95,7 +95,10 @@ if [ -n "$3" ]; then
 fi
 stop`
 
-/** A link in a backup could name any file of the host. $1: folder, other arguments: the files that it must contain */
+/**
+ * Shell script that checks that the folder $1 has the regular files in the other arguments. A symbolic link in a backup
+ * could point to any file of the host.
+ */
 export const REQUIRE_FILES = `cd "$1" || exit
 shift
 for file; do

@@ -27,12 +27,15 @@ export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: File
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }
 
-/** The working directory of a process has no symbolic links, and /var/tmp is one on some systems. */
+/** Resolves symbolic links as the working directory of a process does. On some systems, /var/tmp is a link. */
 function realPathOf(folder: string): string {
   return isGone(folder) ? folder : fs.realpathSync(folder)
 }
 
-/** restic 0.14 succeeds even if one of several paths is missing, or disappears during the backup. */
+/**
+ * Fails with `not-found` if a path to back up is missing. restic 0.14 would succeed even if one of several paths is
+ * missing or disappears during the backup.
+ */
 export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Failure> {
   const staged = stagingFolder === undefined ? [] : [stagingFolder + METADATA_FOLDER]
   const missing = [...paths, ...staged].find((file) => isGone(file))

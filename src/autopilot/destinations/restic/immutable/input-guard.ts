@@ -13,7 +13,10 @@ exec "$@" <"$0/input" 3<&-`
 
 export interface GuardedProgram {
   readonly program: Program
-  /** Lets the program see the end of its input. Call it after the last byte was written. */
+  /**
+   * Confirms that the input is complete, so that the program sees a normal end of file. Call it after the last byte was
+   * written.
+   */
   confirm(): void
 }
 
@@ -28,7 +31,7 @@ export function guardInput(program: Program): Result<GuardedProgram, Failure> {
   )
   return createFolder().map((folder) => ({
     program: {...program, command: 'sh', args: ['-c', RELAY, folder, program.command, ...program.args]},
-    // Without the file, the program is killed and its failure is reported.
+    // If the confirmation file cannot be written, the relay kills the program, and that failure is reported.
     confirm: Result.fromThrowable(() => fs.writeFileSync(path.join(folder, 'complete'), '')),
   }))
 }

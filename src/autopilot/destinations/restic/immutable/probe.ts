@@ -8,9 +8,15 @@ import type {Login} from '../login.js'
 import {send, type Reply, type Request} from './http.js'
 import {openBucket} from './s3.js'
 
-/** It never changes, so that a repository has only one probe, and overwriting it does no harm. */
+/**
+ * The contents of the probe object. They never change, so that a repository has only one probe, and overwriting it does
+ * no harm.
+ */
 const CONTENTS = 'homelab uses this file to test that backups cannot be deleted or overwritten here.\n'
-/** Losing the files in any of these folders breaks a repository. Servers allow deletion in `locks`, so that proves nothing. */
+/**
+ * The folders to probe, because losing their files breaks a repository. `locks` is left out: even append-only servers
+ * allow deletion there.
+ */
 const FOLDERS = ['data', 'index', 'keys', 'snapshots']
 const REFUSED: ProbeResult = {isRefused: true}
 
@@ -26,10 +32,13 @@ export function probeRepository(address: string, login: Login): Async<ProbeResul
   return failAsync('not-supported', 'only rest: and s3: repositories can be tested')
 }
 
-/** A REST server accepts only files that are named by their checksum. restic tolerates such a file only in `data`. */
+/**
+ * Probes a REST server. It accepts only files that are named by their checksum, and restic tolerates such an extra file
+ * only in `data`.
+ */
 function probeRest(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
-    if (!URL.canParse(address)) return fail('not-supported', 'its address is not a URL')
+    if (!URL.canParse(address)) return fail('not-supported', 'the repository address is not a URL')
     const {origin, password, pathname, username} = new URL(address)
     const {RESTIC_REST_PASSWORD: otherPassword = '', RESTIC_REST_USERNAME: otherUser = ''} = login
     const user = username + password === '' ? `${otherUser}:${otherPassword}` : unescape(`${username}:${password}`)
@@ -54,7 +63,10 @@ function probeRest(address: string, login: Login): Async<ProbeResult> {
   })
 }
 
-/** Policies and retention rules apply by prefix, so each folder gets a probe. restic ignores files that are not named by an ID. */
+/**
+ * Probes an S3 bucket. Policies and retention rules apply by prefix, so each folder gets a probe. restic ignores files
+ * that are not named by an ID.
+ */
 function probeS3(address: string, login: Login): Async<ProbeResult> {
   return safeTry(async function* () {
     const bucket = yield* openBucket(address, login)
@@ -63,14 +75,18 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
       if (!result.isRefused) return ok(result)
     }
 
-    // Changing the policy cannot be tried harmlessly, but a key that may only store backups cannot read it either.
+    // Test access to the bucket policy by reading it, since changing it would not be harmless. A key that may only
+    // store backups cannot read it.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
     return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove it') : REFUSED)
   })
 }
 
-/** A versioned bucket keeps what was deleted or overwritten. That does not count, because restic cannot read old versions. */
+/**
+ * Tries to delete and overwrite one object. Old versions in a versioned bucket do not count as protection, because
+ * restic cannot read them.
+ */
 function probeObject(request: SendToObject): Async<ProbeResult> {
   return safeTry(async function* () {
     if ((yield* request('GET')).status !== 200) {
@@ -81,13 +97,13 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     const overwritten = yield* request('PUT', CONTENTS)
     if (!(yield* isRefusal(yield* request('DELETE')))) return ok(allowed('deleting files'))
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
-    // A server also refuses a wrong login.
+    // Check that the probe can be read, because a server would also refuse the deletion for a wrong login.
     const {body, status} = yield* request('GET')
     return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the probe: the server returned ${status}`)
   })
 }
 
-/** Fails for an answer that proves nothing, such as a server error. */
+/** True if the server refused a request. Fails for an inconclusive reply, such as a server error. */
 function isRefusal(reply: Reply): Result<boolean, Failure> {
   const {body, status} = reply
   if (isSuccess(reply)) return ok(false)

@@ -8,7 +8,10 @@ import {send, type Reply, type Request} from './http.js'
 const DEFAULT_REGION = 'us-east-1'
 
 export interface Bucket {
-  /** @param key relative to the repository */
+  /**
+   * Sends a signed request for one object.
+   * @param key relative to the repository
+   */
   object(method: Request['method'], key: string, body?: string): Async<Reply>
   policy(): Async<Reply>
 }
@@ -50,7 +53,7 @@ export function signedHeaders(
   now: Date,
 ): Record<string, string> {
   const time = now.toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  // Sorted by name. A bucket with Object Lock accepts no upload without a checksum.
+  // The signature needs the headers sorted by name. A bucket with Object Lock rejects uploads without a checksum.
   const headers = {
     ...(body !== '' && {'content-md5': createHash('md5').update(body).digest('base64')}),
     host: url.host,
@@ -70,7 +73,7 @@ export function signedHeaders(
   return {...headers, authorization}
 }
 
-/** A URL leaves some characters as they are, which the signature requires to be escaped. */
+/** Escapes the characters that a URL allows but the AWS signature requires to be escaped. */
 function encoded(path: string): string {
   return path.replaceAll(/[^\w%./~-]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`)
 }

@@ -8,8 +8,9 @@ import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../s
 import {writeStream, type Writing} from '../write.js'
 
 /**
- * Stores a stream as a complete, signed snapshot in one step, because changing the tags of a snapshot deletes it. restic saves no
- * snapshot unless the entire stream arrives.
+ * Stores a stream as a complete, signed snapshot in one step, because changing the tags later would delete the
+ * snapshot. restic saves no snapshot unless the entire stream arrives. Fails with `not-supported` if the payload has no
+ * stream, and like `writeStream`.
  * @param receipt without `sizeBytes`, the stream is read twice
  */
 export function writeFinal(

@@ -2,9 +2,9 @@ import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import type {Async, FileSet, ListedFile} from '../../../catalog/payload.js'
 import {sortKey, type IndexEntry} from './index-file.js'
 
-/** Limits the memory that a host can occupy. It is enough for about three million files. */
+/** Limits the memory that a remote host's file list can take. It is enough for about three million files. */
 const MAX_LISTING_BYTES = 400 * 2 ** 20
-/** Sorts before every name, and occurs in no valid key. */
+/** Separates the fields of a packed file. It sorts before every name, and occurs in no valid key. */
 const SEPARATOR = '\0\0'
 
 /** A `ListedFile` as one string, which sorts by `sortKey` and needs a third of the memory. */
@@ -21,12 +21,12 @@ export class PackedList {
   push(file: PackedFile): void {
     this.length++
     if (this.#last.push(file) < FILES_PER_BLOCK) return
-    // A packed file contains no slash.
+    // A slash can separate the entries, because a packed file never contains one.
     this.#blocks.push(deflateRawSync(Buffer.from(this.#last.join('/'), 'latin1'), {level: 1}))
     this.#last = []
   }
 
-  /** Returns the files from an index on. */
+  /** Yields the files from position `start` on. */
   *from(start = 0): Generator<PackedFile, undefined> {
     const first = Math.floor(start / FILES_PER_BLOCK)
     for (let index = first; index <= this.#blocks.length; index++) {
@@ -37,7 +37,10 @@ export class PackedList {
   }
 }
 
-/** Returns the files of a source in the order of an index, and its warnings. */
+/**
+ * Returns the files of a source in the order of the mirror's index, together with the source's warnings. Fails like
+ * `FileSet.list`.
+ */
 export function sortedListing(files: FileSet): Async<[PackedList, readonly string[]]> {
   const listing: PackedFile[] = []
   let bytes = 0
@@ -50,7 +53,7 @@ export function sortedListing(files: FileSet): Async<[PackedList, readonly strin
   })
   return listed.map((warnings) => {
     const sorted = new PackedList()
-    // Paths that overlap list a file twice.
+    // Drop duplicates, which occur if the backed-up paths overlap.
     for (const [index, file] of listing.sort().entries())
       if (keyOf(file) !== keyOf(listing[index - 1])) sorted.push(file)
     listing.length = 0

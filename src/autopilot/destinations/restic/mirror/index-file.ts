@@ -9,7 +9,7 @@ export const INDEX_FILE = '/.homelab-index.jsonl'
 export interface IndexEntry extends TarEntry {
   /** Checksum of a regular file. Holes count as zeros. */
   readonly sha256?: string | undefined
-  /** See `ListedFile`. */
+  /** See `ListedFile.fingerprint`. */
   readonly fingerprint?: string | undefined
   readonly inode?: string | undefined
   /** Distinguishes versions of a file that have the same size and modification time. See `mirrorTime`. */
@@ -40,7 +40,7 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
   return (entry) => {
     const {gid, inode, mode, mtime, path, sha256, type, uid} = entry
     if (inode === undefined) return entry
-    // The file may have been replaced between the reads of two names.
+    // Link two names only if their contents match too, because the file may have been replaced between the two reads.
     const key = `${inode} ${type} ${sha256 ?? entry.link}`
     const first = firstNames.get(key)
     if (first !== undefined) return {path, type: 'link', link: `.${first}`, mode, uid, gid, mtime, size: 0}

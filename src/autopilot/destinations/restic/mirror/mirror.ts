@@ -13,19 +13,24 @@ import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const ZEROS = Buffer.alloc(2 ** 16)
-/** Limits the memory that a host can occupy with attributes. */
+/** Limits the memory that the file attributes from a remote host can take. */
 const MAX_METADATA_BYTES = 2 ** 28
 
 /** The entries that were read from the source, as JSON to save memory. Undefined for a file that has been deleted. */
 type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
 
-/** What restic should find in the mirror. */
+/** The files that restic should find in the mirror, for checking its summary afterwards. */
 export interface Expected {
   /** Number of regular files, including the index. */
   readonly files: number
-  /** How many of them have real contents. Each of these differs from the parent snapshot in size or time. */
+  /**
+   * Number of files with real contents instead of placeholders. Each differs from the parent snapshot in size or time.
+   */
   readonly filled: number
-  /** False if another process has written to one of those since the update. All later backups would inherit its contents. */
+  /**
+   * False if another process has modified a fetched file since the update. All later backups would inherit the wrong
+   * contents.
+   */
   isUntouched(): Async<boolean>
 }
 
@@ -39,7 +44,7 @@ export class Mirror {
   readonly root: string
   readonly #index: string
   readonly #incoming: string
-  /** Names the snapshot tree to which the index belongs. */
+  /** Path of the file that names the snapshot tree to which the index belongs. */
   readonly #state: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
@@ -64,7 +69,7 @@ export class Mirror {
     })
   }
 
-  /** Records that a snapshot has the current index. */
+  /** Records that the mirror's current index belongs to this snapshot tree. */
   recordSnapshot(tree: string): Async<void> {
     return this.#try(() => fs.writeFileSync(this.#state, `${tree} ${this.#checksum}`))
   }
@@ -99,7 +104,7 @@ export class Mirror {
     })
   }
 
-  /** Reads files from the source. They are saved under numbers, so the host's names play no part yet. */
+  /** Fetches files from the source. They are saved under numbers, so that untrusted file names are not used yet. */
   fetch(source: FileSet, batch: readonly PackedFile[], maxBytes: number): Async<[Fetched, readonly string[]]> {
     const fetched = new Map(batch.map((file) => [unpack(file).path, undefined as ReturnType<Fetched['get']>]))
     let count = 0
@@ -130,7 +135,8 @@ export class Mirror {
 
   /** Brings the files and the index up to date. A changed file that was not fetched yet keeps its old version. */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): Async<Expected> {
-    // tar also pads a file with zeros after a read error, which leaves its fingerprint as it is. The next backup reads it again.
+    // tar also pads a file with zeros after a read error, and the fingerprint does not show that. Make the next backup
+    // read the file again.
     const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
@@ -161,7 +167,8 @@ export class Mirror {
       const isChanged = checksum !== this.#checksum
       if (isChanged) fs.renameSync(index.file, this.#index)
       else fs.rmSync(index.file)
-      // With a time that depends on the contents, restic reads the index exactly if it has changed, even after a rebuild.
+      // Derive the index file's time from its contents, so that restic rereads it exactly when it has changed, even
+      // after the mirror was rebuilt.
       const time = Number.parseInt(checksum.slice(0, 7), 16)
       if (fs.statSync(this.#index).mtimeMs !== time * 1000) fs.utimesSync(this.#index, time, time)
       this.#checksum = checksum
@@ -181,7 +188,7 @@ export class Mirror {
     })
   }
 
-  /** Never fails. */
+  /** Deletes the mirror. Never fails. */
   async remove(): Promise<void> {
     await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
   }
@@ -247,7 +254,7 @@ class LineWriter {
     if (this.#pending.length > 2 ** 16) this.#flush()
   }
 
-  /** Returns the SHA-256 of the file. */
+  /** Finishes the file, and returns its SHA-256. */
   end(): string {
     this.#flush()
     return this.#hash.digest('hex')

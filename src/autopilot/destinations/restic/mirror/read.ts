@@ -37,7 +37,7 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
   }
 }
 
-/** Lists the files of a snapshot, with their checksums, from its index. */
+/** Lists the files of a snapshot, with their checksums, from its index. Fails like `SnapshotReader.dump`. */
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<readonly FileEntry[]> {
   const {add, files} = collector(query)
   const sink: Sink = async (index) => {
@@ -49,10 +49,10 @@ export function indexedFiles(reader: SnapshotReader, query?: FileQuery): Async<r
 
 function readArchive(reader: SnapshotReader, root: string, sink: Sink): Async<void> {
   return safeTry(async function* () {
-    // Compressed, the entries of 400,000 files need about 30 MB.
+    // Keep the entries compressed. For 400,000 files, they then take about 30 MB.
     const packed: Buffer[] = []
     let needed = 'nothing' as 'directory' | 'file' | 'nothing'
-    // A name that is not UTF-8 cannot be an argument, so its directory is read instead.
+    // A name that is not valid UTF-8 cannot be passed to restic, so read its parent directory instead.
     const target = root.replace(/\/[^/]*\uFFFD.*/s, '') || '/'
     async function* select(index: Chunks): AsyncGenerator<string> {
       let lines = ''
@@ -141,7 +141,7 @@ async function* assemble(entries: AsyncIterable<IndexEntry>, contents: Contents)
   yield ARCHIVE_END
 }
 
-/** Leaves out the holes again, and compares the contents with the checksum that was taken when they were fetched. */
+/** Yields a file's data without its sparse holes, and compares it with the checksum from when the file was fetched. */
 async function* fileData(entry: IndexEntry, take: Take): Chunks {
   const hash = createHash('sha256')
   async function* hashed(length: number): Chunks {

@@ -2,11 +2,17 @@ import fs from 'node:fs'
 import {toBytes, type ByteString} from '../../../programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
-/** 1/64 s is exact both as a binary fraction and in microseconds, so every runtime sets the same time. */
+/**
+ * Revisions are encoded in steps of 1/64 s. That is exact both as a binary fraction and in microseconds, so every
+ * runtime sets the same time.
+ */
 export const REVISIONS = 64
-/** Every filesystem can store times up to this one. */
+/** The latest modification time that every filesystem can store. */
 const MAX_SECONDS = 2 ** 31 - 2
-/** Some filesystems report a few blocks for a file without data. */
+/**
+ * A file with up to this many blocks counts as a placeholder, because some filesystems report a few blocks for a file
+ * without data.
+ */
 const MAX_HOLLOW_BLOCKS = 16
 
 /** Returns the modification time of a file in the mirror, in seconds. restic reads a file only if this or its size has changed. */
@@ -15,11 +21,11 @@ export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
 }
 
 interface OpenDirectory {
-  /** With a trailing slash. */
+  /** The path of the directory, with a trailing slash. */
   readonly prefix: ByteString
   /** The names in the directory that no entry has claimed yet. */
   readonly unclaimed: Set<ByteString>
-  /** Absent for a directory above the backed-up paths. */
+  /** The index entry of the directory. Absent for a directory above the backed-up paths. */
   readonly entry?: IndexEntry | undefined
 }
 
@@ -59,7 +65,7 @@ export class MirrorTree {
     else if (type === 'file') this.#addFile(entry, contents)
   }
 
-  /** Removes everything that was not added. */
+  /** Removes all files from the mirror that were not passed to `add`. */
   finish(): void {
     while (this.#open.length > 0) this.#leave()
   }
@@ -69,7 +75,7 @@ export class MirrorTree {
     return fs.lstatSync(this.#locate(path), {throwIfNoEntry: false})?.ctimeMs
   }
 
-  /** Turns a file that was added into a placeholder. */
+  /** Replaces the contents of an added file with a sparse placeholder. */
   hollow(entry: IndexEntry): void {
     const file = this.#locate(entry.path)
     fs.chmodSync(file, 0o600)
@@ -99,7 +105,8 @@ export class MirrorTree {
     const found = this.#claim(entry.path, (stats) => contents === undefined && isPlaceholder(stats))
     if (found !== undefined) return this.#setMetadata(file, entry, found)
     if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')
-    // `rename` would replace a name that differs only in case, on filesystems that ignore it.
+    // Check for an existing file first. On a case-insensitive filesystem, `rename` would replace a name that differs
+    // only in case.
     if (fs.lstatSync(file, {throwIfNoEntry: false}) !== undefined) throw new Error('two files have the same name')
     fs.renameSync(contents, file)
     this.#setMetadata(file, entry)
@@ -116,7 +123,7 @@ export class MirrorTree {
     this.#setMetadata(file, entry)
   }
 
-  /** Returns the status of an existing file that can stay. Any other file of this name is removed. */
+  /** Claims a name. Returns the stats of the existing file if `canStay` accepts it, and otherwise removes that file. */
   #claim(path: ByteString, canStay: (stats: fs.Stats) => boolean): fs.Stats | undefined {
     const {prefix, unclaimed} = this.#open.at(-1)!
     const name = path.slice(prefix.length)
@@ -145,14 +152,18 @@ export class MirrorTree {
     return Buffer.from(this.#root + path, 'latin1')
   }
 
-  /** Sets what a restore with plain restic should get. The owner keeps the permissions that restic and the next run need. */
+  /**
+   * Sets the metadata that a restore with plain restic should produce. The owner keeps the permissions that restic and
+   * the next run need.
+   */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
     const {gid, type, uid} = entry
     if ((stats.uid !== uid || stats.gid !== gid) && this.#isRoot) {
       try {
         fs.lchownSync(file, uid, gid)
       } catch {
-        // An unprivileged container has a limited range of IDs. The index has the real owner.
+        // Ignore a failed chown: an unprivileged container has a limited range of IDs, and the index records the real
+        // owner.
       }
     }
 

@@ -15,15 +15,18 @@ import {sortedListing, unpack, type PackedFile} from './changes.js'
 import {INDEX_FILE, listIndex} from './index-file.js'
 import {Mirror, type Expected} from './mirror.js'
 
-/** Each batch ends with a snapshot, so these also limit the work that an interruption loses. */
+/**
+ * Limits for one batch of fetched files. Each batch ends with a snapshot, so they also limit the work that an
+ * interruption loses.
+ */
 const MAX_BATCH_BYTES = 32 * 2 ** 30
 const MAX_BATCH_FILES = 50_000
 /** The space that a file needs besides its contents. */
 const OVERHEAD_BYTES = 4096
-/** See `transfer`. */
+/** If more files than this have changed, `transfer` may end with an extra, empty batch. */
 const MANY_FILES = 1000
 
-const UNPROVEN = failure('check-failed', 'restic has read other contents than those that were fetched')
+const UNPROVEN = failure('check-failed', 'the contents that restic read differ from the fetched files')
 
 interface Transfer {
   readonly writing: Writing
@@ -37,8 +40,9 @@ interface Stored {
 }
 
 /**
- * Stores the files of a source as single files, and reads only those that have changed since the parent. If the host or the
- * cache folder does not allow that, this stores the tar stream instead, with a warning.
+ * Stores a source file by file, and fetches only the files that have changed since the parent snapshot. If the host or
+ * the cache folder does not allow that, stores the tar stream instead, with a warning. Fails with the failure of the
+ * source, or like `Restic.run`.
  * @param mirrors the folder with the mirrors of all services
  * @param parentId a snapshot with a valid signature
  */
@@ -103,8 +107,8 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
   const transferred = safeTry(async function* () {
     const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
-    // Hollowing changes the ctime of a file, so restic stores its directory once more. After many changes, an empty batch does
-    // that now. Otherwise the next backup would, and every copy would have to upload it.
+    // Turning a file into a placeholder changes its ctime, so restic stores its directory again. After many changes, do
+    // that now with an empty batch. Otherwise the next backup would, and every copy would have to upload the result.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
     let totalBytes = 0
@@ -113,7 +117,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
     const counted = withMeter(source, meter)
     let done = 0
     for (let parent = first; ;) {
-      // The repository may be on the same disk.
+      // Use only part of the free space, because the repository may be on the same disk as the mirror.
       const maxBytes = (yield* mirror.freeBytes()) / 2
       const batch = yield* nextBatch(changed.from(done), maxBytes, mirror)
       done += batch.length
@@ -129,7 +133,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): Async<S
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
       if (isLast) return ok({record, warnings: [...warnings]})
-      // A checkpoint stays until the service has a new backup.
+      // Keep the checkpoint even if this upload fails. It is removed once the service has a new backup.
       writing.uncommitted.delete(record.id)
       parent = record
     }
@@ -192,7 +196,8 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
-    // restic counts a file as new or changed only if it has read it. Any file beyond the fetched ones was a placeholder.
+    // restic counts a file as new or changed only if it has read it. If it read more files than were fetched, it has
+    // stored a placeholder.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
     return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(UNPROVEN)
   })

@@ -7,7 +7,7 @@ import {parseJson} from '../messages.js'
 
 const INTERVAL_MS = 1000
 
-/** The commands that print status lines. */
+/** The restic commands that print status lines. */
 const PASSES: ReadonlyMap<string | undefined, Pass> = new Map([
   ['backup', {}],
   ['check', {action: 'verifying', isEstimate: true}],
@@ -25,8 +25,8 @@ const PACKS = / (\d+) \/ (\d+) packs(?: copied| repacked)?$/
 const RESTORED = / ([\d.]+ \w+), total \d+ \S+ ([\d.]+ \w+)/
 
 /**
- * Returns the variable that makes a command print one status line per second. By default, restic prints none to a pipe, or 60 with
- * `--json`. Other commands must not get it, because their output is data.
+ * Returns the environment variable that makes a restic command print one status line per second. By default, restic
+ * prints none to a pipe, or 60 with `--json`. Commands whose output is data must not get the variable.
  */
 export function statusVariables(command: string | undefined): Readonly<Record<string, string>> {
   return PASSES.has(command) ? {RESTIC_PROGRESS_FPS: String(1000 / INTERVAL_MS)} : {}
@@ -82,7 +82,7 @@ export function sizesInStatus(
   packBytes: number,
 ): [bytes: number, totalBytes: number | undefined] | undefined {
   const status = line.startsWith(JSON_STATUS) ? parseJson(line, statusSchema) : undefined
-  // The total of a stream is unknown.
+  // For a stream, restic does not know the total size.
   if (status !== undefined) return [status.bytes_done ?? 0, status.total_bytes || undefined]
   const packs = PACKS.exec(line)
   if (packs !== null) return [Number(packs[1]) * packBytes, Number(packs[2]) * packBytes]

@@ -8,7 +8,10 @@ import {isSelected, type Selection} from './slices.js'
  * the server has returned, so new index, snapshot and directory files are downloaded once, and old ones only when they are due.
  */
 export class CheckCache {
-  /** @param folder undefined if nothing may be cached */
+  /**
+   * Creates a cache in a folder.
+   * @param folder undefined if nothing may be cached
+   */
   constructor(private folder: string | undefined) {}
 
   /** The option that makes restic use this cache. */

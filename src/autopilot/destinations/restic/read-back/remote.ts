@@ -10,16 +10,22 @@ import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE}
 import {canSalvage, incompleteSnapshots, runCheck, salvage, type Checked} from '../repair.js'
 import type {Selection} from './slices.js'
 
-/** restic holds a complete pack in memory. */
+/** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
-/** An upload ends with a few packs that are not full. */
+/** The number of partly filled packs that an upload is expected to end with. */
 const PARTIAL_PACKS = 4
-/** `repair packs` keeps a copy of each pack on this machine. With more damage than this, the user should inspect the server. */
+/**
+ * The most packs to repair automatically, because `repair packs` keeps a local copy of each. With more damage, the user
+ * should inspect the server.
+ */
 const MAX_SALVAGED_PACKS = 20
-/** `check --verbose` names the packs that no index lists. Backups never use them, and the next prune deletes them. */
+/**
+ * Matches the packs that `check --verbose` reports as not indexed. Backups never use them, and the next prune deletes
+ * them.
+ */
 const ORPHAN = /^pack ([\da-f]{8})[\da-f]*: not referenced in any index/gm
 
-/** What a check of a remote repository found. */
+/** The result of checking a remote repository. */
 interface Findings {
   /** The error output of restic; empty if it found no errors. */
   readonly errors: string
@@ -27,17 +33,22 @@ interface Findings {
   readonly hasNewDamage: boolean
 }
 
+/** Returns the IDs of all packs in a repository. Fails like `Restic.run`. */
 export function listPacks({repository}: Checked): Async<string[]> {
   return repository.restic.run(['list', '--no-lock', 'packs']).map((text) => text.match(/^[\da-f]{64}$/gm) ?? [])
 }
 
-/** Checks a remote repository, and repairs it if the server allows that. Damage is recorded, not returned. */
+/**
+ * Checks a remote repository, and repairs it if the server allows that. Damage is recorded, not returned. Fails like
+ * `runCheck`.
+ */
 export function checkRemote(checked: Checked, wanted: Selection): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
     let selection = memory.damagedPacks === undefined ? 'all' : wanted
     let found = yield* examine(checked, selection)
-    // A server that has damaged one old pack may have damaged others. Damage that is already known does not cause this download.
+    // Newly found damage suggests that the server has damaged other packs too, so read everything. Known damage does
+    // not trigger this download.
     if (found.hasNewDamage && typeof selection !== 'string') {
       memory.recordDamage(memory.cause)
       selection = 'all'
@@ -57,7 +68,10 @@ export function checkRemote(checked: Checked, wanted: Selection): Async<void> {
   })
 }
 
-/** Downloads the packs that were never read back, including those of interrupted uploads and of a prune. */
+/**
+ * Downloads the packs that were never read back, including those of interrupted uploads and of a prune. Fails like
+ * `checkRemote`.
+ */
 export function readNewPacks(checked: Checked, occasion: 'pruned' | 'written'): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
@@ -66,7 +80,8 @@ export function readNewPacks(checked: Checked, occasion: 'pruned' | 'written'): 
     const known = memory.damagedPacks ?? []
     const knownIds = new Set(known.map(({id}) => id))
     const added = unread.filter((id) => !knownIds.has(id))
-    // One process for everything is worth at most twice the download.
+    // If most packs are new, read the whole repository in one process. That downloads at most twice as much as reading
+    // each new pack.
     if (added.length > 0 && packs.length - added.length <= Math.max(0, added.length - PARTIAL_PACKS)) {
       yield* checkRemote(checked, 'all')
       memory.setReadPacks(packs)
@@ -80,18 +95,20 @@ export function readNewPacks(checked: Checked, occasion: 'pruned' | 'written'): 
       memory.recordDamagedPacks(cause, [...known, ...damaged.map((id) => ({id}))])
     }
 
-    // Someone else has deleted packs since today's check, and the new backup may refer to them.
+    // Check the repository again if someone has deleted packs since today's check, because the new backup may refer to
+    // them.
     const needsCheck = damaged.length > 0 || (isAnyGone && occasion !== 'pruned')
     return needsCheck ? checkRemote(checked, 'none') : ok()
   })
 }
 
 /**
- * Checks the structure after a write, and returns true if every snapshot is complete. Only a check notices a pack that the server
- * has accepted but not kept, because no listing shows it.
+ * Checks the structure after a write, and returns true if every snapshot is complete. Only a check notices a pack that
+ * the server has accepted but not kept, because no listing shows it. Fails like `runCheck`.
  */
 export function checkWritten(checked: Checked): Async<boolean> {
-  // A lock would wait for the uploads of other machines. Without one, their prunes cause errors, so these need confirmation.
+  // Check without a lock, which would wait for the uploads of other machines. Their prunes can then cause false errors,
+  // so confirm any errors.
   return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
     return BROKEN_FILE.test(stderr) ? checkRemote(checked, 'none').map(() => false) : ok(false)
@@ -108,7 +125,7 @@ function examine(checked: Checked, selection: Selection): Async<Findings> {
     const known = memory.damagedPacks ?? []
     if (cause === undefined && known.length === 0) return ok({errors, damaged: [], hasNewDamage: false})
 
-    // Recorded first, so that the damage is known even if the connection fails now.
+    // Record the damage first, so that it is not forgotten if the connection fails now.
     if (cause !== undefined && selection === 'all') memory.recordDamage(cause)
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))
@@ -119,7 +136,8 @@ function examine(checked: Checked, selection: Selection): Async<Findings> {
       known.filter(({id}) => remaining.has(id)),
     )
 
-    // restic also complains about a pack after a network error, and a repair would then discard intact data.
+    // Confirm the reported packs. restic also reports a pack after a network error, and a repair would then discard
+    // intact data.
     const [mentioned, forged] = [shortIdsIn(errors), forgedPacks(errors)]
     const suspects = packs.filter((id) => mentioned.has(shortId(id)) && !earlier.some((pack) => pack.id === id))
     const mismatched = new Set(yield* findDamaged(checked, suspects))
@@ -132,7 +150,10 @@ function examine(checked: Checked, selection: Selection): Async<Findings> {
   })
 }
 
-/** Drops the packs that someone has put back. Stops at the first damaged one, so that this costs one download a day. */
+/**
+ * Returns the recorded packs that are still damaged, since someone may have restored them. Stops at the first damaged
+ * one, so that this costs one download a day.
+ */
 function stillDamaged(checked: Checked, packs: readonly DamagedPack[]): Async<readonly DamagedPack[]> {
   return safeTry(async function* () {
     for (const [index, {id, isForged}] of packs.entries()) {
@@ -143,16 +164,20 @@ function stillDamaged(checked: Checked, packs: readonly DamagedPack[]): Async<re
   })
 }
 
-/** Returns false if nothing could be repaired, for example with a read-only login. The damage then stays recorded. */
+/**
+ * Repairs a remote repository. Returns false if that is not possible, for example with a read-only login; the damage
+ * then stays recorded.
+ */
 async function repair(checked: Checked, {damaged, errors}: Findings): Promise<boolean> {
   const {cache, destination, repository} = checked
-  // On an append-only server, each attempt would only add files.
+  // Do not try to repair on an append-only server, where each attempt would only add files.
   if (!destination.prune) return false
   const salvages = damaged.length > 0 && damaged.length <= MAX_SALVAGED_PACKS && (await canSalvage(repository))
   const folder = salvages ? cache.emptyRepairFolder() : undefined
   if (errors === '' && folder === undefined) return false
   const repaired = await safeTry(async function* () {
-    // `repair packs` needs the index. A rebuild also drops truncated packs, whose intact data could be salvaged first.
+    // Rebuild the index first only if it is broken, since `repair packs` needs it. A rebuild drops truncated packs,
+    // whose intact data could otherwise be salvaged.
     if (BROKEN_INDEX.test(errors)) yield* repository.rebuildIndex(['--no-cache'])
     if (folder !== undefined) yield* salvage(repository, damaged, folder)
     yield* repository.rebuildIndex(['--no-cache'])
@@ -177,7 +202,9 @@ function readBackPacks(checked: Checked, packs: readonly string[], added: readon
     .orTee(remember)
 }
 
-/** Downloads packs, and returns those that differ from their name, which is their checksum. restic reads only one per process. */
+/**
+ * Downloads packs, and returns those whose checksum does not match their name. restic reads only one pack per process.
+ */
 function findDamaged({repository}: Checked, ids: readonly string[], onIntact?: (id: string) => void): Async<string[]> {
   const bytesPerPack = packBytes(repository.restic.login)
   const meter = startMeter({action: 'verifying', totalBytes: ids.length * bytesPerPack, isEstimate: true})

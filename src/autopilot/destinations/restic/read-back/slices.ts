@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
 
-/** restic assigns a pack to a slice by the first byte of its ID. */
+/** The most slices that a repository can have, because restic assigns a pack to a slice by the first byte of its ID. */
 const MAX_SLICES = 256
 /** Above this count, slices differ too much in size unless the count divides 256. */
 const MAX_UNEVEN_SLICES = 32
@@ -16,7 +16,7 @@ export interface Slice {
   readonly count: number
 }
 
-/** What a check reads. */
+/** The portion of a repository's data that a check reads. */
 export type Selection = 'all' | 'none' | Slice
 
 export const rotationSchema = z.object({
@@ -38,7 +38,7 @@ export function isSelected(selection: Selection, id: string): boolean {
 }
 
 /**
- * Adds the budget of the days since the last call.
+ * Credits the read budget for the days since the last call.
  * @param share of the repository, per day
  * @param today in days since 1970
  */
@@ -52,7 +52,10 @@ export function credited(rotation: Rotation | undefined, share: number, today: n
   return {...position, day: today, credit: share === 0 ? 0 : Math.min(1, credit + days * share)}
 }
 
-/** Returns what the credit allows to read next, and the rotation after that read. Returns undefined if nothing is due. */
+/**
+ * Returns the next slice that the budget allows to read, and the rotation state after that read. Returns undefined if
+ * no read is due.
+ */
 export function nextRead(rotation: Rotation): {readonly selection: Selection; readonly after: Rotation} | undefined {
   const {count, credit, index} = rotation
   if (credit + EPSILON >= 1) return {selection: 'all', after: {...rotation, credit: 0}}
@@ -60,7 +63,7 @@ export function nextRead(rotation: Rotation): {readonly selection: Selection; re
   return {selection: {index, count}, after: {...rotation, index: (index + 1) % count, credit: credit - 1 / count}}
 }
 
-/** Rounds down, so that a day needs at most one slice. */
+/** Returns the number of slices for a daily share. It is rounded down, so that a day needs at most one slice. */
 function sliceCount(share: number): number {
   const days = Math.min(MAX_SLICES, Math.floor(1 / share + EPSILON))
   return days <= MAX_UNEVEN_SLICES ? days : 2 ** Math.floor(Math.log2(days))

@@ -18,7 +18,7 @@ const FINGERPRINT_LENGTH = 32
 export interface Arrival {
   readonly kind: (typeof KINDS)[number]
   readonly name: string
-  /** Relative to the repository. */
+  /** Path of the entry, relative to the repository. */
   readonly path: string
   /** The modification time, in ms since 1970. The REST protocol has no way to set it. */
   readonly arrivedAt: number
@@ -64,15 +64,16 @@ export function snapshotArrivals(folder: string): Result<Map<string, number>, Fa
 }
 
 /**
- * Identifies the snapshots that had arrived by a time (ms since 1970). Their IDs are checksums of all of their contents, so a client
- * that computes the same value has exactly these backups. The user carries it, because any file could have been planted.
+ * Returns a fingerprint of the snapshots that had arrived by a time (ms since 1970). Snapshot IDs are checksums of
+ * their contents, so a client that computes the same value has exactly these backups. The user passes it on by hand,
+ * because any file could have been planted.
  */
 export function fingerprintOf(snapshotIds: readonly string[], time: number): string {
   const text = JSON.stringify([time, snapshotIds.toSorted()])
   return createHash('sha256').update(text).digest('hex').slice(0, FINGERPRINT_LENGTH)
 }
 
-/** Runs file operations in a repository. Their errors fail with `refused`. */
+/** Runs file operations in a repository. Fails with `refused` if they throw. */
 export function inFolder<T>(action: string, folder: string, work: () => T): Result<T, Failure> {
   return Result.fromThrowable(work, (error) =>
     failure('refused', `cannot ${action} ${folder}: ${(error as Error).message}`, {

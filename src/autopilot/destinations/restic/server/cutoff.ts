@@ -27,14 +27,17 @@ export function arrivedBy(
     return snapshotArrivals(folder.path).map((times) => snapshots.filter(({id}) => (times.get(id) ?? Infinity) <= time))
   const problem =
     fingerprints.length === 0
-      ? 'only its server knows when they arrived'
-      : 'they do not match --fingerprint and --before'
+      ? 'only the server knows when the backups arrived'
+      : 'the snapshots do not match --fingerprint and --before'
   return fail('refused', `cannot trust the backups in ${name}: ${problem}`, {
-    hint: `Change the login on its server, and run there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
+    hint: `Change the login on the repository server, and run this there: homelab autopilot repository quarantine FOLDER --after ${isoTime(time)}`,
   })
 }
 
-/** Returns the signs of forgery among the backups that a recovery would accept. Only a restic repository can show any. */
+/**
+ * Returns the signs of forgery among the backups that a recovery would accept. Only a restic repository can show any.
+ * Fails like `findRepository` and `Restic.run`.
+ */
 export function signsAt(autopilot: Autopilot, destination: DestinationSettings): Async<string[]> {
   return safeTry(async function* () {
     const address = repositoryAddress(destination.backup)

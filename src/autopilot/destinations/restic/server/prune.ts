@@ -15,7 +15,10 @@ import {expiredSnapshots, type ArrivalRules, type ArrivedSnapshot} from './reten
 import {forgerySigns} from './signs.js'
 import {createUndoFolder, keepLinks, removeUndoFolder, restoreLinks, undoFolders} from './undo.js'
 
-/** Without a lock, backups can continue during the hours that the check may take. */
+/**
+ * The arguments for checking all data. The check takes no lock, so that backups can continue during the hours that it
+ * may run.
+ */
 const CHECK = ['check', '--read-data', '--no-lock']
 
 export interface PruneContext {
@@ -27,20 +30,24 @@ export interface PruneContext {
 }
 
 export interface PrunePlan {
-  /** In the order of their arrival. */
+  /** The snapshots, in order of arrival. */
   readonly snapshots: readonly ArrivedSnapshot[]
   readonly expired: ReadonlySet<ArrivedSnapshot>
-  /** See `forgerySigns`. */
+  /** Signs of forged snapshots, from `forgerySigns`. */
   readonly signs: readonly string[]
   /** Fails with `check-failed` if the repository is damaged or has forged data, and with `locked`. A failure deletes nothing. */
   apply(onPhase: (text: string) => void): Async<{readonly freedBytes: number}>
 }
 
-/** Plans the prune of an append-only repository in its folder on the server, by the arrival of its snapshots. Changes nothing. */
+/**
+ * Plans the prune of an append-only repository in its folder on the server, by the arrival of its snapshots. Changes
+ * nothing. Fails with `authentication` for a wrong password, with `refused` if the folder cannot be read, and like
+ * `Restic.run`.
+ */
 export function planPrune(context: PruneContext, rules: ArrivalRules): Async<PrunePlan> {
   const {clock, folder, password, programs} = context
   return safeTry(async function* () {
-    // restic tries only 20 keys, and an intruder can add any number.
+    // Point restic to the oldest key. It tries only 20 keys, and an intruder can add any number.
     const [oldestKey] = yield* listArrivals(folder, ['keys'])
     const restic = new Restic({
       login: {RESTIC_REPOSITORY: folder, RESTIC_PASSWORD: password, RESTIC_KEY_HINT: oldestKey?.name ?? ''},
@@ -94,7 +101,8 @@ function prune(
       const before = yield* listArrivals(folder, ['data', 'index', 'snapshots'])
       yield* change(() => {
         keepLinks(folder, undo, before)
-        // This is all that `restic forget` does, and the IDs of a flood would not fit on a command line.
+        // Delete the snapshot files directly. `restic forget` does no more than that, and a flood of forged IDs would
+        // not fit on its command line.
         for (const {id} of expired) fs.rmSync(path.join(folder, 'snapshots', id), {force: true})
       })
       onPhase('delete unused data')
@@ -106,7 +114,7 @@ function prune(
       return ok({freedBytes: Math.max(0, totalBytes(before) - totalBytes(after))})
     })
   return safeTry(async function* () {
-    // The folder is created first, so that two prunes that start together see each other.
+    // Create the undo folder before checking for others, so that two prunes that start together see each other.
     const undo = yield* change(() => createUndoFolder(folder, holder(pid)))
     const result = await replace(undo)
     if (result.isErr()) yield* change(() => restoreLinks(folder, undo))
@@ -128,7 +136,10 @@ function undoInterrupted(folder: string, own: string): Result<void, Failure> {
   })
 }
 
-/** restic creates private files, which the server could not read if they belonged to another user. */
+/**
+ * Fails unless the current user owns the repository. restic creates private files, which the server could not read if
+ * another user owned them.
+ */
 function requireOwner(folder: string, created: string): Result<void, Failure> {
   const owners = inFolder('read', folder, () =>
     [path.join(folder, 'config'), created].map((file) => fs.statSync(file).uid),
@@ -150,8 +161,9 @@ function checkFailure(failed: Failure, folder: string): Failure {
 }
 
 /**
- * restic has moved old data into new packs and indexes, or has kept a later duplicate. A quarantine must leave these files in place.
- * The check has proven that their contents match their IDs, so they are harmless whoever sent them, and get the repository's age.
+ * Backdates the files that a prune has verified to the repository's creation, so that a quarantine leaves them in
+ * place. They may hold old data that restic has repacked or kept as a later duplicate. The check has proven that their
+ * contents match their IDs, so they are harmless even if an intruder sent them.
  */
 function markVerified(folder: string, files: readonly Arrival[]): void {
   const {mtime} = fs.statSync(path.join(folder, 'config'))

@@ -8,7 +8,7 @@ import {restoreLinks, undoFolders} from './undo.js'
 const NEEDED = ['snapshots', 'keys', 'index'] as const
 
 export interface Quarantine {
-  /** The files that arrived after the time. */
+  /** The files that arrived after the cutoff time. */
   readonly late: readonly Arrival[]
   /** The snapshots that stay, in the order of their arrival. */
   readonly snapshots: readonly Arrival[]
@@ -51,7 +51,7 @@ export function quarantine(folder: string, time: number): Result<Quarantine & {r
       return found.map((undo) => path.basename(undo.path))
     })
     const plan = yield* planQuarantine(folder, time)
-    // Snapshots leave first, so that none is left without its data.
+    // Move the snapshots first, so that an interruption leaves no snapshot without its data.
     const late = plan.late.toSorted((a, b) => b.kind.localeCompare(a.kind)).map((file) => file.path)
     if (late.length + interrupted.length === 0) return ok(plan)
     return inFolder('change', folder, () => {

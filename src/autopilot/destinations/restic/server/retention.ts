@@ -6,7 +6,7 @@ import {COMPLETE, hasTags, receiptOf, tagValue, UNFINISHED, type SnapshotRecord}
 const FIRST_MONDAY = 4
 
 export interface ArrivedSnapshot extends SnapshotRecord {
-  /** ms since 1970 */
+  /** When the snapshot arrived on the server, in ms since 1970. */
   readonly arrivedAt: number
 }
 
@@ -47,7 +47,10 @@ export function dayOf(time: number): number {
   return Math.floor(time / DAY_MS)
 }
 
-/** Several installations may store a service of the same name in one repository. */
+/**
+ * Returns the key that groups the snapshots of one service. Several installations may store a service of the same name
+ * in one repository.
+ */
 function seriesOf(snapshot: SnapshotRecord): string {
   return JSON.stringify([snapshot.hostname, ...['service', 'host', 'config'].map((name) => tagValue(snapshot, name))])
 }
@@ -65,10 +68,11 @@ function restorePoints(today: number, {daily, monthly, weekly}: ArrivalRules): n
 
 function keptOf(series: readonly ArrivedSnapshot[], points: readonly number[]): ArrivedSnapshot[] {
   const days = [...new Set(series.map(({arrivedAt}) => dayOf(arrivedAt)))].sort((a, b) => a - b)
-  // A point before the first arrival keeps the first day. After a move to a new disk, that day has the whole history.
+  // A restore point before the first arrival keeps the first day. After a move to a new disk, the whole history arrived
+  // on that day.
   const keptDays = new Set(points.map((point) => days.findLast((day) => day < point) ?? days[0]))
   const newest = series.filter(({arrivedAt}) => dayOf(arrivedAt) === days.at(-1))
-  // A forged hold can only keep more.
+  // Holds need no verification, because a forged hold can only keep more snapshots.
   const holds = newest.flatMap((snapshot) => receiptOf(snapshot, '').findings ?? []).flatMap(({holds = []}) => holds)
   const heldRuns = new Set<string | undefined>(holds.map(({run}) => run))
   return series.filter((snapshot) => keptDays.has(dayOf(snapshot.arrivedAt)) || heldRuns.has(tagValue(snapshot, 'run')))

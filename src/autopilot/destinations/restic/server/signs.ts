@@ -3,11 +3,11 @@ import {DAY_MS} from '../../../../domain/time/duration.js'
 import {tagValue} from '../snapshots.js'
 import {dayOf, type ArrivedSnapshot} from './retention.js'
 
-/** A wrong clock explains one or two odd dates per service. */
+/** The fewest suspicious dates that count as a sign of forgery. A wrong clock explains one or two per service. */
 const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
-/** A copy of a repository receives its snapshots in any order, but at about the same time. */
+/** Snapshots that arrive within this time may be out of order, because copying a repository sends them in any order. */
 const COPY_MS = 3_600_000
 
 /**
@@ -35,7 +35,10 @@ function isMany(found: readonly ArrivedSnapshot[]): boolean {
   return found.length >= MIN_ODD_DATES
 }
 
-/** The autopilot only sends its newest backup. That one may be old, but it is not older than one that was sent before. */
+/**
+ * Returns the snapshots that are dated before one that arrived earlier. The autopilot never sends those, because it
+ * only sends its newest backup.
+ */
 function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
   let settled = 0
   let latestDate = -Infinity
@@ -47,8 +50,8 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
 }
 
 /**
- * The first day is no flood, because a repository that was moved may have received its whole history on it. Neither is the weekly
- * backup of many services.
+ * Describes the days on which unusually many snapshots arrived. A weekly backup of many services does not count.
+ * Neither does the first day, on which a moved repository may have received its whole history.
  */
 function floods(sorted: readonly ArrivedSnapshot[]): string[] {
   const days = [...groupBy(sorted, ({arrivedAt}) => dayOf(arrivedAt)).values()]
@@ -59,7 +62,8 @@ function floods(sorted: readonly ArrivedSnapshot[]): string[] {
     .slice(1)
     .filter((day) => repeats(day) >= MIN_FLOOD && day.length > FLOOD_FACTOR * usual)
     .map(
-      (day) => `${day.length} snapshots arrived on ${isoTime(day[0]!.arrivedAt).slice(0, 10)}, and usually ${usual} do`,
+      (day) =>
+        `${day.length} snapshots arrived on ${isoTime(day[0]!.arrivedAt).slice(0, 10)}, compared with ${usual} on a normal day`,
     )
 }
 

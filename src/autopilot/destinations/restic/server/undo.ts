@@ -8,9 +8,15 @@ import {randomUUID} from 'node:crypto'
 import type {Arrival} from './arrivals.js'
 
 const PREFIX = 'pruning-'
-/** An intruder can create folders here too, even with names that are not valid UTF-8 and so cannot be opened. */
+/**
+ * Matches the undo folders that a prune creates. An intruder can create other folders here, even with names that are
+ * not valid UTF-8 and so cannot be opened.
+ */
 const UNDO_FOLDER = /^pruning-[\w -]+$/
-/** Each kind refers only to those before it, so the repository is consistent whenever work in this order is interrupted. */
+/**
+ * The order in which to process repository files. Each kind refers only to those before it, so an interruption leaves
+ * the repository consistent.
+ */
 const ORDER = ['data', 'index', 'snapshots'] as const
 const LINK = /^(data|index|snapshots)-([\da-f]{64})$/
 
@@ -22,7 +28,7 @@ export function undoFolders(folder: string): {readonly path: string; readonly ow
     .map(({name}) => ({path: path.join(folder, name), owner: name.slice(PREFIX.length)}))
 }
 
-/** Creates an empty undo folder. Throws filesystem errors, as do the other functions. */
+/** Creates an empty undo folder. Throws filesystem errors, like all functions in this file. */
 export function createUndoFolder(folder: string, owner: string): string {
   const undo = path.join(folder, `${PREFIX}${owner}`)
   fs.mkdirSync(undo, {mode: 0o700})
@@ -38,8 +44,8 @@ export function keepLinks(folder: string, undo: string, files: readonly Arrival[
 }
 
 /**
- * Puts back what a prune has deleted. Of two files with one name the earlier one wins, so a planted undo folder achieves no more
- * than an upload.
+ * Restores the files that a prune has deleted. If two files have the same name, the older one wins, so a planted undo
+ * folder achieves no more than an upload.
  * @param until leaves out the files that arrived later, in ms since 1970
  */
 export function restoreLinks(folder: string, undo: string, until = Infinity): void {

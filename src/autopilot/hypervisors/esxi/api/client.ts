@@ -11,7 +11,7 @@ export const DATACENTER = new Ref('Datacenter', 'ha-datacenter')
 export const VM_FOLDER = new Ref('Folder', 'ha-folder-vm')
 export const ROOT_POOL = new Ref('ResourcePool', 'ha-root-pool')
 
-/** Merging the snapshot of a large, busy disk takes hours. */
+/** Time limit for an ESXi task. Merging the snapshot of a large, busy disk takes hours. */
 const TASK_MS = 24 * 3_600_000
 const MAX_PAGES = 100
 const MAX_FAILED_POLLS = 10
@@ -20,11 +20,14 @@ type Manager = 'fileManager' | 'licenseManager' | 'virtualDiskManager'
 
 export interface ObjectProperties {
   readonly ref: Ref
-  /** By property path. Properties without a value are absent. */
+  /** The values by property path. Properties without a value are absent. */
   readonly values: ReadonlyMap<string, XmlNode>
 }
 
-/** Calls the vSphere API of one host. */
+/**
+ * Calls the vSphere API of one host. Requests fail with `unreachable` or a certificate failure, with `protocol-error`
+ * for an invalid reply, and like `faultFailure` for a fault of the API.
+ */
 export class Esxi {
   constructor(
     readonly session: Session,
@@ -62,7 +65,10 @@ export class Esxi {
     )
   }
 
-  /** Calls a method that starts a task, waits for the task, and returns its result. */
+  /**
+   * Calls a method that starts a task, waits for the task, and returns its result. Fails like `call`, with `timeout`,
+   * or like `faultFailure` if the task fails.
+   */
   task(call: SoapCall): Async<XmlNode | undefined> {
     return this.call(call)
       .andThen((task) => (task ? this.awaitTask(task.ref, call.action) : fail('protocol-error', 'no task was started')))
@@ -135,13 +141,16 @@ export class Esxi {
           call = {action, method: 'ContinueRetrievePropertiesEx', target, parameters: {token}}
         }
 
-        return fail('protocol-error', `cannot ${action}: the list does not end`)
+        return fail('protocol-error', `cannot ${action}: the host returned too many pages of results`)
       }),
     )
   }
 }
 
-/** ESXi reports an expired session or a missing privilege for each property, inside a successful response. */
+/**
+ * Decodes the properties of an object. ESXi reports an expired session or a missing privilege per property, inside a
+ * successful response.
+ */
 function decode(object: XmlNode, action: string): Result<ObjectProperties, Failure> {
   const failures = object.all('missingSet').map((missing) => localizedFailure(action, missing.find('fault')))
   const denied = failures.find((failed) => isFault(failed, 'NotAuthenticated') || isFault(failed, 'NoPermission'))

@@ -15,7 +15,10 @@ export interface Datastore {
   readonly browser: Ref | undefined
   readonly freeBytes: number
   readonly isAccessible: boolean
-  /** The folders under which the host mounts it, without a trailing slash: by its UUID first, then by its name. */
+  /**
+   * The folders under which the host mounts the datastore, without a trailing slash: by its UUID first, then by its
+   * name.
+   */
   readonly mounts: readonly string[]
 }
 
@@ -62,6 +65,7 @@ export function hostPath({datastore, path}: DatastorePath, datastores: readonly 
   return `${mount}/${path}`
 }
 
+/** Lists the datastores of a host. Fails like any `Esxi` request. */
 export function listDatastores(esxi: Esxi): Async<readonly Datastore[]> {
   return esxi.list('Datastore', ['summary', 'browser']).map((objects) =>
     objects.map(({values}) => {
@@ -79,7 +83,10 @@ export function listDatastores(esxi: Esxi): Async<readonly Datastore[]> {
   )
 }
 
-/** Returns the files and folders at the top of all accessible datastores whose names match a pattern with `*`. */
+/**
+ * Returns the files and folders at the top of all accessible datastores whose names match a pattern with `*`. Fails
+ * like `Esxi.task`.
+ */
 export function findAtTop(esxi: Esxi, pattern: string): Async<readonly DatastorePath[]> {
   return safeTry(async function* () {
     const found: DatastorePath[] = []
@@ -107,7 +114,7 @@ export function makeFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> {
     .andThen((target) => esxi.call({action: `create ${name}`, method: 'MakeDirectory', target, parameters}))
 }
 
-/** Deletes a folder with its contents, if it exists. */
+/** Deletes a folder with its contents, if it exists. Fails like `Esxi.task`. */
 export function deleteFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> {
   const name = formatPath(folder)
   const parameters = {name, datacenter: DATACENTER}
@@ -117,7 +124,10 @@ export function deleteFolder(esxi: Esxi, folder: DatastorePath): Async<unknown> 
     .orElse((failed) => (isFault(failed, 'FileNotFound') ? ok(undefined) : err(failed)))
 }
 
-/** Copies a disk together with its parents into one thin disk, as `vmkfstools -i SOURCE -d thin TARGET` does. */
+/**
+ * Copies a disk together with its parents into one thin disk, as `vmkfstools -i SOURCE -d thin TARGET` does. Fails like
+ * `Esxi.task`.
+ */
 export function copyAsThinDisk(esxi: Esxi, source: DatastorePath, copy: DatastorePath): Async<unknown> {
   const parameters = {
     sourceName: formatPath(source),

@@ -6,11 +6,11 @@ import {parsePath, type DatastorePath} from './datastores.js'
 import type {Ref, XmlNode} from './soap.js'
 
 export interface VirtualDisk {
-  /** As in the `.vmx` file: `scsi0:1`. */
+  /** The disk's slot as the `.vmx` file names it, such as `scsi0:1`. */
   readonly slot: string
-  /** The descriptor at the top of its chain. */
+  /** The descriptor file at the top of the disk's snapshot chain. */
   readonly file: DatastorePath | undefined
-  /** Set if a snapshot does not freeze the disk, or if its data is not in a file. */
+  /** Why the disk cannot be backed up: a snapshot does not freeze it, or its data is not in a file. */
   readonly leftOut?: {readonly reason: string; readonly remedy: string}
 }
 
@@ -29,7 +29,7 @@ const CONNECTION = /Ethernet|E1000|Vmxnet|PCNet|Passthrough|SerialPort|ParallelP
 export function readHardware(esxi: Esxi, ref: Ref): Async<Hardware> {
   return esxi.properties(ref, ['config.hardware.device', 'config.keyId']).andThen((values) => {
     const devices = values.get('config.hardware.device')?.all()
-    // An empty list would make a test VM look isolated.
+    // Fail if the host reports no device list, because an empty list would make a test VM look isolated.
     if (devices === undefined)
       return fail('conflict', `${esxi.name} does not report the devices of ${ref.type} ${ref.id}`)
     const disks = devices.filter(({type}) => type === 'VirtualDisk')

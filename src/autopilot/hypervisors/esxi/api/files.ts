@@ -68,12 +68,16 @@ function openAt(esxi: Esxi, file: DatastorePath, offset: number, sizeBytes: numb
   const headers = offset === 0 ? {} : {Range: `bytes=${offset}-`}
   return request(esxi, file, {method: 'GET', headers}).andThen((response) => {
     const {'content-length': length = String(sizeBytes - offset), 'content-range': range} = response.headers
-    // A host that ignores the range sends the start of the file again, which would end up in the middle of the disk.
+    // Check that the host honored the range. Otherwise it resends the start of the file, which would end up in the
+    // middle of the disk.
     const isResumed = response.statusCode === 206 && range?.startsWith(`bytes ${offset}-`) === true
     if ((offset === 0 || isResumed) && Number(length) === sizeBytes - offset) return ok(response)
     response.destroy()
     if (offset === 0 || isResumed) return err(changedSize(file))
-    return fail('protocol-error', `the download of ${formatPath(file)} broke off, and ${esxi.name} cannot resume it`)
+    return fail(
+      'protocol-error',
+      `the download of ${formatPath(file)} was interrupted, and ${esxi.name} cannot resume it`,
+    )
   })
 }
 
@@ -81,7 +85,7 @@ function changedSize(file: DatastorePath): Failure {
   return failure('conflict', `the size of ${formatPath(file)} changed during the backup`)
 }
 
-/** Writes a file, and checks its size afterwards. Fails with `unreachable` if another attempt may work. */
+/** Uploads a file, and checks its size afterwards. Fails with `unreachable` if a retry may work. */
 export function upload(esxi: Esxi, file: DatastorePath, body: Chunks, sizeBytes: number): Async<void> {
   const headers = {'Content-Type': 'application/octet-stream', 'Content-Length': sizeBytes}
   return safeTry(async function* () {

@@ -19,7 +19,7 @@ export interface HttpRequest {
   readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT'
   readonly path: string
   readonly headers?: Readonly<Record<string, number | string>>
-  /** A stream needs the header `Content-Length`, and cannot be sent twice. */
+  /** The request body. A stream needs the `Content-Length` header, and cannot be sent twice. */
   readonly body?: Chunks | string
 }
 

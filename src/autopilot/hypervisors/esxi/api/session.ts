@@ -11,10 +11,16 @@ import type {EsxiHost} from '../../../settings/esxi.js'
 import {readBody, send, type HttpRequest} from './http.js'
 import {decodeReply, encodeCall, isFault, Ref, soapFailure, type Parameters, type XmlNode} from './soap.js'
 
-/** The oldest API version that has `VirtualTPM`. The host reports a device that the version lacks as a `VirtualDevice`. */
+/**
+ * The oldest API version that has `VirtualTPM`. With an older version, the host would report a TPM as a generic
+ * `VirtualDevice`.
+ */
 const API_VERSION = 'urn:vim25/6.7'
 const BUSY_PAUSES_MS = [500, 2000, 10_000, 30_000, 60_000, 60_000]
-/** By default, ESXi locks an account for 15 minutes after five wrong passwords. Health checks would keep it locked. */
+/**
+ * How long to wait after a rejected login. By default, ESXi locks an account for 15 minutes after five wrong passwords,
+ * and health checks would keep it locked.
+ */
 const LOGIN_PAUSE_MS = 20 * 60_000
 const LOGOUT_MS = 10_000
 
@@ -25,7 +31,7 @@ export interface Login {
 }
 
 export interface SoapCall {
-  /** For messages: `start web`. */
+  /** The action to name in error messages, such as `start web`. */
   readonly action: string
   readonly method: string
   readonly target: Ref
@@ -34,7 +40,10 @@ export interface SoapCall {
 
 /** The login to one host. Operations that overlap share it, and the last one logs out. */
 export class Session {
-  /** Two calls and two transfers make four requests at once, which is also the limit of the importer of Proxmox VE. */
+  /**
+   * Limits concurrency to two calls and two transfers. Four requests at once is also the limit of Proxmox VE's ESXi
+   * importer.
+   */
   readonly #limit = new NodeLimit(2)
   #users = 0
   #login: Async<Login> | undefined
@@ -45,7 +54,7 @@ export class Session {
     readonly clock: Clock,
   ) {}
 
-  /** Keeps the login for as long as `work` takes. */
+  /** Keeps the session logged in while `work` runs. */
   hold<T>(work: () => Async<T>): Async<T> {
     this.#users++
     return withCleanup(work(), async () => {
@@ -62,7 +71,8 @@ export class Session {
   authenticated<T>(signal: AbortSignal | undefined, work: (login: Login) => Async<T>): Async<T> {
     const first = this.#current(signal)
     return first.andThen(work).orElse((failed) => {
-      // The shared login may have been started by a health check, which has since run out of time.
+      // The shared login may have been started by a health check that has since timed out. That must not fail this
+      // operation.
       const isCutShort = failed.kind === 'interrupted' && signal?.aborted !== true
       if (!isCutShort && !isFault(failed, 'NotAuthenticated')) return err(failed)
       if (this.#login === first) this.#login = undefined
@@ -70,7 +80,7 @@ export class Session {
     })
   }
 
-  /** Sends a request, and repeats it after a 503, with which the host says that it has not acted on it. */
+  /** Sends a request, and retries it after HTTP 503, which means that the host has not acted on it. */
   request(request: HttpRequest, signal: AbortSignal | undefined): Async<IncomingMessage> {
     const {clock, host} = this
     const pauses = typeof request.body === 'object' ? [] : BUSY_PAUSES_MS
@@ -152,7 +162,7 @@ export class Session {
     )
   }
 
-  /** A failure is ignored, because the host ends an idle session by itself. */
+  /** Logs out. A failure is ignored, because the host ends an idle session by itself. */
   async #logOut(): Promise<void> {
     const login = this.#login
     this.#login = undefined

@@ -10,6 +10,7 @@ export interface VmSnapshot {
   readonly name: string
 }
 
+/** Lists the snapshots of a VM. Fails with `not-found` if the VM no longer exists. */
 export function listSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
   return esxi.properties(vm.ref, ['snapshot']).map((values) => flatten(values.get('snapshot')?.all('rootSnapshotList')))
 }
@@ -22,7 +23,10 @@ function flatten(trees: readonly XmlNode[] = []): VmSnapshot[] {
   })
 }
 
-/** Lists the snapshots after the running snapshot tasks of the VM have ended. A killed process may have started one. */
+/**
+ * Waits for a VM's running snapshot tasks, which a killed process may have started, and then lists its snapshots. Fails
+ * like `listSnapshots`, or with `timeout`.
+ */
 export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[]> {
   return safeTry(async function* () {
     const recent = (yield* esxi.properties(vm.ref, ['recentTask'])).get('recentTask')?.all() ?? []
@@ -41,7 +45,10 @@ export function settledSnapshots(esxi: Esxi, vm: Vm): Async<readonly VmSnapshot[
   })
 }
 
-/** Takes a snapshot without the memory. With it, ESXi would refuse VMs that have independent disks. */
+/**
+ * Takes a snapshot without the VM's memory, because ESXi refuses memory snapshots of VMs with independent disks. Fails
+ * like `Esxi.task`.
+ */
 export function createSnapshot(
   esxi: Esxi,
   vm: Vm,
@@ -55,7 +62,10 @@ export function createSnapshot(
     )
 }
 
-/** Removes one snapshot, keeps its children, and checks that it is gone. */
+/**
+ * Removes one snapshot, keeps its children, and checks that it is gone. Fails with `task-failed` if it is still listed,
+ * and like `Esxi.task`.
+ */
 export function removeSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Async<void> {
   const action = `remove the snapshot ${name} of ${vm.name}`
   const parameters = {removeChildren: false, consolidate: true}
@@ -67,11 +77,15 @@ export function removeSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Asy
   })
 }
 
+/** Reverts a VM to a snapshot. Fails like `Esxi.task`. */
 export function revertToSnapshot(esxi: Esxi, vm: Vm, {name, ref}: VmSnapshot): Async<unknown> {
   return esxi.task({action: `revert ${vm.name} to ${name}`, method: 'RevertToSnapshot_Task', target: ref})
 }
 
-/** True if the host has removed a snapshot without merging its files, which then keep growing. */
+/**
+ * True if the host has removed a snapshot without merging its files, which then keep growing. Fails like
+ * `Esxi.properties`.
+ */
 export function needsConsolidation(esxi: Esxi, vm: Vm): Async<boolean> {
   return esxi
     .properties(vm.ref, ['runtime'])

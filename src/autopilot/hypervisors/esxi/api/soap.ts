@@ -107,8 +107,9 @@ const KINDS: ReadonlyMap<string, FailureKind> = new Map([
 export const FREE_LICENSE = 'the free license of ESXi refuses changes through the API'
 
 /**
- * Converts a fault of the vSphere API. `details.fault` is its type.
- * @param action what has failed: `start web`
+ * Converts a fault of the vSphere API to a failure, whose `details.fault` is the fault type. The kind comes from
+ * `KINDS`; it is `not-supported` with the free license, and otherwise `task-failed`.
+ * @param action the action that failed, such as `start web`
  */
 export function faultFailure(action: string, fault: string, message: string | undefined): Failure {
   const details = {fault}

@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 
-/** Carries a failure through a byte stream, which can only fail by throwing. */
+/** Wraps a `Failure` in an `Error`, because a byte stream can report failures only by throwing. */
 export class ThrownFailure extends Error {
   constructor(readonly failure: Failure) {
     super(failure.message)

@@ -14,7 +14,7 @@ export interface Vm {
   /** BIOS UUID in lower case. */
   readonly uuid: string
   readonly vmx: DatastorePath
-  /** `poweredOn`, `poweredOff` or `suspended` */
+  /** The power state: `poweredOn`, `poweredOff` or `suspended`. */
   readonly power: string
   readonly isRunning: boolean
   /** True if VMware Tools are running in the guest. */
@@ -38,6 +38,7 @@ const PROPERTIES = [
   'guest.toolsRunningStatus',
 ]
 
+/** Lists the VMs of a host. Fails like any `Esxi` request. */
 export function listVms(esxi: Esxi): Async<Inventory> {
   return esxi.list('VirtualMachine', PROPERTIES).map((objects) => ({
     vms: objects.flatMap((object) => vmOf(object) ?? []),
@@ -71,12 +72,15 @@ function vmOf(object: ObjectProperties): Vm | undefined {
   }
 }
 
-/** The API escapes `%`, `/` and `\` in names. */
+/** Returns the name of a VM, after decoding the `%`, `/` and `\` that the API escapes. */
 function nameOf({values}: ObjectProperties): string {
   return (values.get('name')?.text ?? '').replaceAll(/%(?:25|2f|5c)/gi, (escaped) => decodeURIComponent(escaped))
 }
 
-/** Returns the VM of a service, or undefined. Fails with `ambiguous-name`, because ESXi allows equal names and UUIDs. */
+/**
+ * Returns the VM of a service, or undefined. Fails with `ambiguous-name` if several VMs match, because ESXi allows
+ * duplicate names and UUIDs.
+ */
 export function selectVm({vms}: Inventory, {host, uuid, vm}: EsxiVmSettings): Result<Vm | undefined, Failure> {
   const candidates = vms.filter((other) => (uuid === undefined ? other.name === vm : other.uuid === uuid))
   const named = candidates.filter(({name}) => name === vm)
@@ -98,8 +102,8 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): Async<Vm> {
     if (vm !== undefined) return ok(vm)
     const namesake = inventory.vms.find((other) => other.name === name)
     if (namesake !== undefined)
-      return fail('not-found', `${name} on ${esxi.name} is another VM than the one with the uuid ${uuid}`, {
-        hint: `If it has replaced that VM, set uuid: ${namesake.uuid}`,
+      return fail('not-found', `${name} on ${esxi.name} is not the VM with the uuid ${uuid}`, {
+        hint: `If it replaces the configured VM, set uuid: ${namesake.uuid}`,
       })
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
     const invalid = inventory.invalid.join(', ')
@@ -110,14 +114,14 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): Async<Vm> {
   })
 }
 
-/** Starts a VM, unless it is running. */
+/** Starts a VM, unless it is running. Fails like `Esxi.task`. */
 export function powerOn(esxi: Esxi, vm: Vm): Async<unknown> {
   return changePower(esxi, vm, 'poweredOn', () =>
     esxi.task({action: `start ${vm.name}`, method: 'PowerOnVM_Task', target: vm.ref}),
   )
 }
 
-/** Cuts the power of a VM, unless it is off. */
+/** Cuts the power of a VM, unless it is off. Fails like `Esxi.task`. */
 export function powerOff(esxi: Esxi, vm: Vm): Async<unknown> {
   return changePower(esxi, vm, 'poweredOff', () =>
     esxi.task({action: `power off ${vm.name}`, method: 'PowerOffVM_Task', target: vm.ref}),
@@ -126,7 +130,10 @@ export function powerOff(esxi: Esxi, vm: Vm): Async<unknown> {
 
 export const NO_TOOLS_HINT = 'Install VMware Tools (open-vm-tools) in the guest'
 
-/** Asks the guest of a running VM to shut down, and waits for that. Never cuts the power. */
+/**
+ * Asks the guest of a running VM to shut down, and waits for that. Never cuts the power. Fails with `timeout` if the VM
+ * keeps running, and like `Esxi.call`.
+ */
 export function shutDown(esxi: Esxi, vm: Vm): Async<unknown> {
   return safeTry(async function* () {
     const {hasTools, isRunning, name, ref} = yield* refresh(esxi, vm)
@@ -171,7 +178,10 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): Async<Vm
   })
 }
 
-/** Removes a VM from the inventory, and leaves its files. `Destroy_Task` would also delete the disks that it shares with others. */
+/**
+ * Removes a VM from the inventory, and leaves its files. `Destroy_Task` would also delete the disks that it shares with
+ * others. Fails like `Esxi.call`.
+ */
 export function unregister(esxi: Esxi, {name, ref}: Pick<Vm, 'name' | 'ref'>): Async<unknown> {
   return esxi.call({action: `unregister ${name}`, method: 'UnregisterVM', target: ref})
 }

@@ -36,13 +36,16 @@ export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
   )
 }
 
-/** Freezes a VM, passes its archive to `use`, and undoes what this run or a killed one has done to the VM. */
+/**
+ * Freezes a VM, passes its archive to `use`, and cleans up after this run or a killed one. Fails like `findVm`,
+ * `checkVm` and `Esxi.task`, or with the failure of `use`.
+ */
 export function capture<T>(context: Context, run: string, use: Use<T>): Async<Captured<T>> {
   const {esxi, settings} = context
   return safeTry(async function* () {
     const vm = yield* findVm(esxi, settings)
     const wasHealthy = settings.backupMode === 'quiesce' && vm.isRunning && (await findProblem(context)) === undefined
-    // Snapshots that cannot be removed stop the backup, because each further one would lengthen the chain.
+    // Stop the backup if earlier backup snapshots cannot be removed, because every new one would lengthen the chain.
     const captured = await removeOwnSnapshots(context, esxi, vm)
       .orElse((failed) => (isRestricted(failed) ? ok([]) : err(failed)))
       .andThen(() => freezeAndRead(context, vm, run, use))
@@ -55,7 +58,7 @@ export function capture<T>(context: Context, run: string, use: Use<T>): Async<Ca
     if (captured.isErr()) return err(withAftermath(captured.error, vm, cleanupFailure))
     const left = removed.match(
       (warnings) => warnings,
-      ({message}) => [`the snapshot of this backup may be left, and the next backup removes it: ${message}`],
+      ({message}) => [`the snapshot of this backup may still exist; the next backup will remove it: ${message}`],
     )
     return ok({...captured.value, warnings: [...captured.value.warnings, ...left], ...defined({cleanupFailure})})
   })
@@ -68,7 +71,7 @@ function freezeAndRead<T>(context: Context, found: Vm, run: string, use: Use<T>)
     const datastores = yield* listDatastores(esxi)
     if (settings.backupMode === 'shutdown' && found.isRunning) {
       yield* new PendingStart(context).set()
-      // A shutdown cannot be called off, so Ctrl-C waits until the VM can be started again.
+      // A shutdown cannot be cancelled, so Ctrl-C waits until the VM can be started again.
       yield* inPhase('shutting down', () => shutDown(esxi.uninterrupted(), found))
     }
 
@@ -97,7 +100,10 @@ function componentOf({leftOut, slot}: VirtualDisk, {uuid}: Vm): Component {
   return {name: slot, leftOut: leftOut.reason, remedy: leftOut.remedy}
 }
 
-/** Without a snapshot, someone may start the VM during the download. Even if it is off again, its disks have new content IDs. */
+/**
+ * Checks that a VM without a snapshot was not started during the download. Even if it is off again, its disks then have
+ * new content IDs.
+ */
 function checkStayedOff(
   esxi: Esxi,
   vm: Vm,
@@ -108,7 +114,7 @@ function checkStayedOff(
     const isOff = !(yield* refresh(esxi, vm)).isRunning
     if (isOff && JSON.stringify(yield* readChains()) === JSON.stringify(before)) return ok()
     return fail('conflict', `${vm.name} was started during its backup, so the backup was discarded`, {
-      hint: 'Keep it powered off until the backup has ended',
+      hint: 'Keep the VM powered off until the backup has ended',
     })
   })
 }
@@ -132,7 +138,10 @@ function withAftermath(failed: Failure, {name}: Vm, aftermath: Failure | undefin
   return {...failed, message: `${failed.message}. ${name} may still be stopped: ${aftermath.message}`}
 }
 
-/** @param mayStillStop true if a shutdown may be under way, so that the next run has to check the VM again */
+/**
+ * Starts the VM again if a backup has shut it down.
+ * @param mayStillStop true if a shutdown may be under way, so that the next run has to check the VM again
+ */
 function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean): Async<void> {
   const pending = new PendingStart(context)
   if (!pending.isSet) return okAsync()
@@ -147,7 +156,10 @@ async function findProblem({autopilot, service}: Context): Promise<string | unde
   return problems.find((problem) => problem !== undefined)
 }
 
-/** Quiescing has left guests frozen (vmware/open-vm-tools issues 27 and 103), which only their health checks reveal. */
+/**
+ * Runs the health checks after quiescing, which has been known to leave guests frozen (vmware/open-vm-tools issues 27
+ * and 103).
+ */
 async function checkThawed(context: Context): Promise<Failure | undefined> {
   const {signal, timing} = context.autopilot
   let problem: string | undefined
@@ -157,5 +169,5 @@ async function checkThawed(context: Context): Promise<Failure | undefined> {
   }
   const deadline = timing.now() + THAW_MS
   await until<boolean>(check, {clock: timing, deadline, late: () => false, pauseMs: THAW_PAUSE_MS, signal})
-  return problem === undefined ? undefined : failure('check-failed', `it is unhealthy after quiescing: ${problem}`)
+  return problem === undefined ? undefined : failure('check-failed', `the VM is unhealthy after quiescing: ${problem}`)
 }

@@ -16,7 +16,10 @@ import type {Context} from '../context.js'
 const NAME = /^homelab-backup-([\da-f]{8})-(\d{8}-\d{6}-[\da-z]{4})$/
 const DESCRIPTION = 'Freezes the disks during a backup. The homelab autopilot removes this snapshot.'
 
-/** Identifies one service of one installation. Only one of its backups runs at a time. */
+/**
+ * Returns the owner ID for snapshot names, which identifies one service of one installation. An owner runs only one
+ * backup at a time.
+ */
 function ownerOf({autopilot, service}: Context): string {
   const identity = [os.hostname(), autopilot.installation.stateFolder, service.name]
   return createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 8)
@@ -27,7 +30,10 @@ export interface BackupSnapshot extends VmSnapshot {
   readonly warnings: readonly string[]
 }
 
-/** Takes the snapshot for a backup. If quiescing was asked for and does not work, it takes a plain one and says so. */
+/**
+ * Takes the snapshot for a backup. If quiescing is configured but fails, takes a plain snapshot and returns a warning.
+ * Fails like `createSnapshot`.
+ */
 export function takeSnapshot(context: Context, vm: Vm, run: string): Async<BackupSnapshot> {
   const {esxi, settings} = context
   const name = `homelab-backup-${ownerOf(context)}-${run}`
@@ -43,12 +49,13 @@ export function takeSnapshot(context: Context, vm: Vm, run: string): Async<Backu
 }
 
 /**
- * Removes the backup snapshots that belong to this service, and returns warnings. It finds them by name, because the answer to
- * the request that created one may never have arrived.
+ * Removes the backup snapshots of this service, and returns warnings. They are found by name, because the reply to the
+ * request that created one may have been lost. Fails like `removeSnapshot`.
  */
 export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<readonly string[]> {
   const {state} = context.autopilot
-  // The owner changes when a service is renamed, or when the autopilot runs in a new container.
+  // Also remove the snapshots of finished runs with another owner ID. The ID changes when a service is renamed, or the
+  // autopilot moves to a new container.
   const isFinishedRun = (run: string): boolean => state.runs(1, run).length > 0 && !state.activeRuns().has(run)
   return safeTry(async function* () {
     const warnings: string[] = []
@@ -56,7 +63,10 @@ export function removeOwnSnapshots(context: Context, esxi: Esxi, vm: Vm): Async<
       const [, owner, run] = NAME.exec(snapshot.name) ?? []
       if (run === undefined) continue
       if (owner === ownerOf(context) || isFinishedRun(run)) yield* removeSnapshot(esxi, vm, snapshot)
-      else warnings.push(`${vm.name} has the snapshot ${snapshot.name} of another backup. If that has ended, delete it`)
+      else
+        warnings.push(
+          `${vm.name} has the snapshot ${snapshot.name} of another backup. If that backup has ended, delete the snapshot`,
+        )
     }
 
     if (yield* needsConsolidation(esxi, vm))

@@ -17,11 +17,15 @@ import {readChain, type HostLayer} from './chains.js'
 
 export type VmConfiguration = Pick<SavedVm, 'nvram' | 'vmx'>
 
+/** Reads the `.vmx` file of a VM. Fails like `readFile`. */
 export function readVmx(esxi: Esxi, vm: Vm): Async<Vmx> {
   return readFile(esxi, vm.vmx, MAX_SMALL_FILE_BYTES).map((bytes) => Vmx.parse(bytes))
 }
 
-/** Reads the `.vmx` file and the NVRAM. A VM that was never started has no NVRAM. */
+/**
+ * Reads the `.vmx` file and the NVRAM. A VM that was never started has no NVRAM. Fails with `not-supported` if the
+ * NVRAM is not on a datastore, and like `readFile`.
+ */
 export function readConfiguration(esxi: Esxi, vm: Vm, datastores: readonly Datastore[]): Async<VmConfiguration> {
   return safeTry(async function* () {
     const vmx = yield* readVmx(esxi, vm)
@@ -61,7 +65,8 @@ export function readDisks(
 export function archiveStream(esxi: Esxi, saved: SavedVm<HostLayer>, verify: () => Async<unknown>): Stream {
   const tops = new Map(saved.disks.map(({layers, slot}) => [slot, layers.at(-1)!.name]))
   async function* archive(): Chunks {
-    // Thin disks arrive at their full size, so the stored bytes would not predict the remaining time.
+    // Measure progress in downloaded bytes. Thin disks arrive at their full size, so the stored bytes would not predict
+    // the remaining time.
     const meter = startMeter({totalBytes: dataBytes(saved.disks)})
     let bytes = 0
     async function* read({sizeBytes, source}: HostLayer): Chunks {
@@ -84,7 +89,7 @@ export function archiveStream(esxi: Esxi, saved: SavedVm<HostLayer>, verify: () 
     format: 'tar',
     isOpaque: true,
     read(sink) {
-      // The sink may wrap the error, or report its consequence instead.
+      // Remember the original failure, because the sink may wrap it or report a follow-up error instead.
       let thrown: ThrownFailure | undefined
       async function* watched(): Chunks {
         try {

@@ -25,7 +25,7 @@ const manifestSchema = z.object({
   version: z.literal(1),
   /** The datastore of the `.vmx` file. */
   datastore: z.string(),
-  /** `crash` means that the disks are in the state after a power failure. */
+  /** The state of the disks in the backup. `crash` means the same state as after a power failure. */
   consistency: z.enum(['crash', 'offline', 'quiesced']),
   hadTools: z.boolean(),
   hasNvram: z.boolean(),
@@ -51,7 +51,7 @@ export interface Layer {
 export interface SavedDisk<L extends Layer = Layer> {
   readonly slot: string
   readonly datastore: string
-  /** From the base to the top. */
+  /** The layers of the disk, from the base to the top. */
   readonly layers: readonly L[]
 }
 
@@ -67,7 +67,7 @@ export function layerOf(slot: string, index: number, descriptor: Descriptor, siz
   return {name: descriptorName(slot, index), descriptor: withOwnNames(descriptor, slot, index), sizeBytes}
 }
 
-/** Returns the total size of the data files, with their holes. */
+/** Returns the total size of the data files, including sparse holes. */
 export function dataBytes(disks: readonly SavedDisk[]): number {
   return disks.flatMap(({layers}) => layers).reduce((sum, {sizeBytes}) => sum + sizeBytes, 0)
 }
@@ -131,7 +131,8 @@ export function readArchive<T>({stream}: Payload, use: (saved: SavedVm, read: Re
     })
     const {consumed = fail('check-failed', 'the backup is empty')} = state
     if (delivered.isOk()) return consumed
-    // An unreadable replica also makes the consumer fail, but the failure of the read explains why.
+    // Report the read failure first. An unreadable replica also makes the consumer fail, but only the read failure
+    // explains why.
     const isCause = isReplicaAtFault(delivered.error) || delivered.error.kind === 'interrupted'
     return isCause || state.consumed?.isErr() !== true ? err(delivered.error) : consumed
   }

@@ -24,12 +24,15 @@ export interface Descriptor {
   readonly database: readonly (readonly [key: string, value: string])[]
 }
 
-/** Parses a `.vmdk` descriptor (VMware, "Virtual Disk Format 5.0"). The error says why the disk is not supported. */
+/**
+ * Parses a `.vmdk` descriptor (VMware, "Virtual Disk Format 5.0"). Fails with a plain string that says why the disk is
+ * not supported.
+ */
 export function parseDescriptor(text: string): Result<Descriptor, string> {
   const lines = text.split(/[\0\n\r]/).map((line) => line.trim())
   const fields = new Map<string, string>()
   for (const line of lines) {
-    // Without the lookahead, a long row of spaces would take quadratic time.
+    // The lookahead prevents quadratic backtracking on a long run of spaces.
     const [, key, value = ''] = /^([\w.]+) *= *(?! )"?([^"]*)"?$/.exec(line) ?? []
     if (key !== undefined) fields.set(key, value)
   }
@@ -57,7 +60,9 @@ export function descriptorName(slot: string, layer: number): string {
   return `${slot.replace(':', '-')}${number}.vmdk`
 }
 
-/** Returns a descriptor that refers only to files next to it, whose names follow from the slot. */
+/**
+ * Returns a copy of a disk descriptor that refers only to files in its own folder, with names derived from the slot.
+ */
 export function withOwnNames(descriptor: Descriptor, slot: string, layer: number): Descriptor {
   return {
     ...descriptor,

@@ -5,16 +5,16 @@ import {SLOT, type Vmx} from './vmx.js'
 // A `.vmx` file can attach any file or device of the host, and the one in a backup may have been tampered with. A restored VM
 // therefore keeps only settings that cannot lead out of its own folder. Host devices come from the VM that it replaces.
 
-/** Devices and services of the host. */
+/** Matches the `.vmx` keys that attach devices and services of the host. */
 const HOST_DEVICE =
   /^(?:(?:serial|parallel|floppy|pcipassthru|nvdimm|sharedfolder)\d*[.:]|sound\.|usb\w*\.autoconnect|remotedisplay\.vnc\.|debugstub\.|vmci\d*\.unrestricted|ethernet\d+\.filter)/
-/** State of the former files, which ESXi creates again. */
+/** Matches the `.vmx` keys that describe the original VM's files. ESXi generates them again. */
 const DERIVED =
   /^(?:(?:checkpoint|encryption|migrate|sched\.swap|uuid\.location|viv|vmxstats|vtpm)\b|(?:extendedconfigfile|nvram|workingdir)$|.*\.(?:ctkenabled|redo)$|ctkenabled$)/
-/** Text that the host only displays, or passes to the guest. */
+/** Matches the `.vmx` keys with free text, which the host only displays or passes to the guest. */
 const FREE_TEXT = /^(?:annotation|displayname|guestinfo\..*|guestos\..*|guestosaltname|ethernet\d+\.networkname)$/
 const PATH = /[/\\]|\.\.|^[[~$]/
-/** The settings of a slot that neither name a file nor share the disk. */
+/** Matches the disk options that are safe to keep, because they neither name a file nor share the disk. */
 const DISK_OPTION = /^[^.]+\.(?:virtualssd|writethrough)$/
 const NIC = /^ethernet\d+$/
 
@@ -26,10 +26,10 @@ export interface RestoredVmx {
   readonly dropped: readonly string[]
 }
 
-/** What a restored VM is to be. */
+/** The identity and network settings that a restored VM gets. */
 export interface Identity {
   readonly name: string
-  /** Default: the UUID in the backup. */
+  /** The UUID of the restored VM. Default: the UUID in the backup. */
   readonly uuid?: string | undefined
   /** `original` keeps the MAC addresses, `disconnected` gets new ones and starts without a link, and `none` has no NICs. */
   readonly network: 'disconnected' | 'none' | 'original'
@@ -75,7 +75,7 @@ export function restoredVmx(saved: Vmx, disks: ReadonlyMap<string, string>, iden
 }
 
 /**
- * Gives a restored VM the host devices, drives and left-out disks of the VM that it replaces.
+ * Gives a restored VM the host devices, drives and excluded disks of the VM that it replaces.
  * @param leftOut the slots of that VM's disks that backups do not contain
  * @param absolute converts a file name in `present`
  */
@@ -126,7 +126,7 @@ function withNetwork(source: Vmx, network: Identity['network']): Vmx {
 
 function setIdentity(vmx: Vmx, {name, uuid}: Identity): void {
   vmx.set('displayName', toBytes(name))
-  // Otherwise, the first start waits for an answer to "Did you move or copy this VM?".
+  // Keep the UUID explicitly, or the first start would wait for an answer to "Did you move or copy this VM?".
   vmx.set('uuid.action', 'keep')
   if (uuid === undefined) return
   const bytes = uuid.replaceAll('-', '').match(/../g) ?? []

@@ -13,7 +13,7 @@ export class Vmx {
     return vmx
   }
 
-  /** Values have one character per byte. See `toBytes` and `toText`. */
+  /** Returns a setting as a string with one character per byte. See `toBytes` and `toText`. */
   get(key: string): string | undefined {
     return this.#entries.get(key.toLowerCase())?.[1]
   }

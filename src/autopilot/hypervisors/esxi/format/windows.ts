@@ -1,11 +1,11 @@
 import type {Chunks} from '../../../programs/streams.js'
 import {ByteReader, encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../programs/tar-entries.js'
 
-// A tar header must list the holes of a file, but ESXi reveals them only by sending their zeros. So a large file is stored as a
-// row of small sparse files, each of which fits into memory.
+// A tar header must list the holes of a sparse file in advance, but ESXi reveals them only by sending their zeros. So a
+// large file is stored as a series of small sparse files, called windows, each of which fits in memory.
 
 const WINDOW_BYTES = 2 ** 24
-/** The smallest hole. */
+/** The smallest run of zeros that is stored as a sparse hole. */
 const BLOCK_BYTES = 2 ** 12
 const PIECE_BYTES = 2 ** 20
 const ZEROS = Buffer.alloc(PIECE_BYTES)
@@ -16,12 +16,17 @@ export type Pieces = AsyncIterable<{readonly offset: number; readonly bytes: Uin
 /** Returns the next entry of an archive. Throws if it has another name or is larger. */
 export type NextEntry = (name: string, maxBytes: number) => Promise<{readonly entry: TarEntry; readonly take: Take}>
 
-/** The metadata is constant, so that unchanged data gives the same bytes, which restic stores once. */
+/**
+ * Returns a tar header with constant metadata, so that unchanged data gives the same bytes and restic deduplicates it.
+ */
 function fileEntry(name: string, size: number): TarEntry {
   return {path: `/${name}`, type: 'file', mode: 0o600, uid: 0, gid: 0, mtime: '0', size}
 }
 
-/** The shell sorts these names correctly for disks of up to 62 TB, the maximum of ESXi. */
+/**
+ * Returns the file name of one piece of a large file. The names sort correctly in a shell for disks of up to 62 TB,
+ * ESXi's maximum.
+ */
 function windowName(name: string, offset: number): string {
   return `${name}.${String(offset / WINDOW_BYTES).padStart(7, '0')}`
 }
@@ -65,7 +70,7 @@ function* encodeWindow(name: string, window: Buffer): Generator<Buffer> {
   // GNU tar takes the size of a file that ends with a hole from an empty last extent.
   yield encodeHeader({...fileEntry(name, window.length), extents: [...extents, [window.length, 0]]})
   for (const [start, length] of extents) {
-    // These are copies, because the consumer may still hold them when the next window arrives.
+    // Yield copies of the buffer, because the consumer may still hold them when it is reused for the next window.
     for (let offset = start; offset < start + length; offset += PIECE_BYTES)
       yield Buffer.from(window.subarray(offset, Math.min(offset + PIECE_BYTES, start + length)))
   }

@@ -41,19 +41,24 @@ export function goalOf(
         hint: `Use 1 to ${MAX_NAME_LENGTH} printable characters`,
       })
     const name = as ?? (isClone ? `${settings.vm}-restored` : settings.vm)
-    // A clone under the name of the service would become its VM, with the wrong addresses and without a network.
+    // Reserve the service's VM name. A clone with that name would be taken for the service's VM, although it has new
+    // addresses and no network.
     const isReserved = isClone && name === settings.vm && settings.uuid === undefined
     if (isReserved || inventory.vms.some((vm) => vm.name === name))
-      return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {hint: 'Choose another one with --as'})
+      return fail('already-exists', `the name ${name} is taken on ${esxi.name}`, {
+        hint: 'Choose another name with --as',
+      })
     return ok({name, isClone})
   })
 }
 
+/** Fails with `already-exists` unless the target folder is new or empty, or the restore is being resumed. */
 export function checkFolder({isResumed}: RestoreRequest, folder: string): Result<void, Failure> {
   if (isResumed || isEmptyOrNew(folder)) return ok()
   return fail('already-exists', `${folder} is not an empty folder`, {hint: 'Choose a new folder'})
 }
 
+/** Checks and describes a restore without changing anything. Fails like `checkFolder`, `goalOf` and `listVms`. */
 export function planRestore(context: Context, request: RestoreRequest): Async<RestorePlan> {
   const {esxi, service, settings} = context
   const {backup, isResumed, target} = request
@@ -76,7 +81,7 @@ export function planRestore(context: Context, request: RestoreRequest): Async<Re
       const network = isClone ? 'new MAC addresses and its network disconnected' : 'its original MAC addresses'
       const text = `would restore ${id} as the stopped VM ${name} on ${esxi.name}, with ${network}`
       const mayExist = !isClone && inventory.invalid.length > 0
-      const warning = `${esxi.name} has invalid VMs. If ${settings.vm} is one of them, unregister it before it comes back`
+      const warning = `${esxi.name} has invalid VMs. If ${settings.vm} is one of them, unregister it before you restore it`
       return ok({preview: described, text, warnings: mayExist ? [warning] : []})
     }
 

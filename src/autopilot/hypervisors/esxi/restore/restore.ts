@@ -21,8 +21,9 @@ import {deleteUpload, uploadVm, type Uploaded} from './upload.js'
 const FREE_LICENSE_HINT = 'Restore with --to DIR, then upload and register the files in the ESXi Host Client'
 
 /**
- * Restores a backup, or completes an interrupted restore. `progress.staged` is the name of the new folder during the upload, and
- * the path of the `.vmx` file after it. The original is not touched before that.
+ * Restores a backup, or completes an interrupted restore. `progress.staged` is the name of the new folder during the
+ * upload, and the path of the `.vmx` file after it. The original VM is not touched until the upload is complete. Fails
+ * with a `RestoreFailure`.
  */
 export function restore(context: Context, request: RestoreRequest, attempt: RestoreContext): Async<Restored> {
   const {service, settings} = context
@@ -74,7 +75,8 @@ function restoreToHost(context: Context, request: RestoreRequest, attempt: Resto
       wasRunning: before?.wasRunning ?? original?.isRunning ?? false,
       onDiscard: () => onProgress({staged: folder}),
     })
-    // Nobody expects a VM to be replaced hours after the command was interrupted.
+    // Abandon an interrupted restore instead of resuming it unattended. Nobody expects a VM to be replaced hours after
+    // the command ended.
     if (isScheduled && staged !== undefined && goal.original !== undefined) {
       const cause = failure('refused', 'the restore was interrupted before it replaced the VM')
       return abandon(esxi, swapOf(vmx === undefined ? staged : folderOf(vmx).path, goal.original), cause)
@@ -151,14 +153,22 @@ function asComplete(failed: Failure): RestoreFailure {
   }
 }
 
-/** An earlier attempt has unregistered the original, so this one does not know its path and cannot bring it back. */
+/**
+ * Extends a failure for the case that an earlier attempt unregistered the original VM. This attempt does not know its
+ * path, and cannot register it again.
+ */
 function withoutOriginal(failed: Failure): RestoreFailure {
   const message = `${failed.message}. The original is no longer registered, but its files are unchanged`
-  return {hint: 'To get it back, register its .vmx file in the ESXi Host Client', ...failed, message, isPartial: true}
+  return {
+    hint: 'To get the original VM back, register its .vmx file in the ESXi Host Client',
+    ...failed,
+    message,
+    isPartial: true,
+  }
 }
 
 /**
- * Says what became of the replaced VM, and which of its files are still needed.
+ * Returns notes on what happened to the replaced VM, and which of its files are still needed.
  * @param original undefined if an earlier attempt has unregistered it
  */
 function notesOn(
@@ -170,7 +180,8 @@ function notesOn(
   const former = original === undefined ? 'their folder' : formatPath(folderOf(original.vmx))
   return readHardware(esxi, restored.ref).map(({disks}) => {
     const notes = [`the replaced VM is no longer registered. Its files are still in ${former}, until you delete them`]
-    if (original === undefined) notes.push('any disk that was added after the backup is only among those files')
+    if (original === undefined)
+      notes.push('any disk that was added after the backup exists only in the files of the replaced VM')
     for (const {file, leftOut, slot} of disks) {
       if (file !== undefined && leftOut !== undefined)
         notes.push(`do not delete ${formatPath(file)}: it is still attached as ${slot}`)

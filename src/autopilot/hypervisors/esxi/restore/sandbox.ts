@@ -25,7 +25,10 @@ export function testRunOf(folder: string): string | undefined {
   return FOLDER.exec(folder)?.[1]
 }
 
-/** Boots backups on the host, without NICs or host devices. A test VM is known by its folder, which exists before the VM does. */
+/**
+ * Returns the sandbox that boots backups on the ESXi host, without NICs or host devices. A test VM is identified by its
+ * folder, which exists before the VM does.
+ */
 export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' | 'restore'> {
   const {esxi, service} = context
   return {
@@ -64,7 +67,10 @@ function isBadDisk({details, kind}: Failure): boolean {
   return kind === 'task-failed' && details?.['fault'] !== undefined
 }
 
-/** @param expectsTools true if VMware Tools were running when the backup was made */
+/**
+ * Returns the handle for a test VM.
+ * @param expectsTools true if VMware Tools were running when the backup was made
+ */
 function testGuest(context: Context, folder: string, expectsTools: boolean): TestGuest {
   const {esxi} = context
   const registered = (client: Esxi): Async<readonly Vm[]> =>
@@ -96,7 +102,10 @@ function testGuest(context: Context, folder: string, expectsTools: boolean): Tes
   }
 }
 
-/** Asks the host what it has made of the `.vmx` file, instead of trusting the filter that wrote it. */
+/**
+ * Checks that a test VM is isolated by asking the host for its devices, instead of trusting the filter that wrote the
+ * `.vmx` file.
+ */
 function checkIsolated(esxi: Esxi, vm: Vm, folder: string): Async<void> {
   return readHardware(esxi, vm.ref).andThen(({connections, disks}) => {
     const foreign = disks.filter(({file, leftOut}) => leftOut !== undefined || file?.path.split('/')[0] !== folder)
@@ -115,7 +124,7 @@ function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): Async<string> {
   return esxi.waitFor(expectsTools ? BOOT_MS : RUN_MS, late, poll).orElse((failed) => {
     if (failed.kind !== 'timeout') return err(failed)
     if (expectsTools) return err(failure('check-failed', late))
-    // A VM without an operating system stays powered on too.
+    // Staying powered on proves nothing, because a VM without an operating system does that too.
     const message = `the VM was restored and ran for ${RUN_MS / 60_000} minutes, but showed no sign that it has booted`
     return err(notTestable(failure('check-failed', message, {hint: 'Install VMware Tools in the VM'})))
   })

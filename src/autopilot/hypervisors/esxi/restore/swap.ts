@@ -7,7 +7,7 @@ import {formatPath, type DatastorePath} from '../api/datastores.js'
 import {listVms, powerOff, powerOn, register, shutDown, unregister, vmAt, type Vm} from '../api/vms.js'
 import {deleteUpload} from './upload.js'
 
-/** An upload, and the VM that it is to replace. */
+/** An uploaded VM, and the original VM that it replaces. */
 export interface Swap {
   /** Name of the folder of the upload. */
   readonly folder: string
@@ -17,11 +17,14 @@ export interface Swap {
   readonly onDiscard: () => void
 }
 
-/** Registers an uploaded VM instead of the original. If the host refuses a step, the original comes back. */
+/**
+ * Registers an uploaded VM in place of the original. If the host refuses a step, the original is registered again.
+ * Fails like `Esxi.task`, with `isPartial` if the outcome is unknown.
+ */
 export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string): Async<Vm> {
   const {original} = swap
   const swapped = safeTry(async function* () {
-    // Between the two requests, the host has neither VM, so Ctrl-C must wait.
+    // Ignore Ctrl-C from here on: between unregistering and registering, the host has neither VM.
     const steady = esxi.uninterrupted()
     if (original !== undefined) {
       yield* stop(esxi, original)
@@ -35,7 +38,7 @@ export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string
   )
 }
 
-/** A guest that does not shut down is powered off, because it is often broken, and that is why it is being restored. */
+/** Shuts a VM down, or powers it off if that fails. A VM that is being restored is often too broken to shut down. */
 function stop(esxi: Esxi, vm: Vm): Async<unknown> {
   if (!vm.isRunning) return okAsync()
   if (!vm.hasTools) return powerOff(esxi, vm)
@@ -50,14 +53,14 @@ export function abandon(esxi: Esxi, swap: Swap, cause: Failure): Async<never> {
   const undo = async (): Promise<Result<never, RestoreFailure>> => {
     const back = original === undefined ? ok() : await bringBack(esxi, original, wasRunning)
     if (back.isErr() && original !== undefined) {
-      const message = `${cause.message}. The original did not come back: ${back.error.message}`
+      const message = `${cause.message}. The original VM could not be put back: ${back.error.message}`
       return err({kind: 'rollback-failed', message, hint: `Its files are unchanged: ${formatPath(original.vmx)}`})
     }
 
     onDiscard()
     const deleted = await deleteUpload(esxi, folder)
     const hint = deleted.isErr() ? {hint: `Delete the folder ${folder} from the datastores of ${esxi.name}`} : {}
-    const message = original === undefined ? cause.message : `${cause.message}; ${original.name} is as it was`
+    const message = original === undefined ? cause.message : `${cause.message}; ${original.name} is unchanged`
     return err({...hint, ...cause, message, isPartial: false})
   }
   return new ResultAsync(undo())

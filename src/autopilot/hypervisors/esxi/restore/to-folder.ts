@@ -10,7 +10,10 @@ import {formatDescriptor} from '../format/descriptor.js'
 import {restoredVmx, type RestoredVmx} from '../format/restored-vmx.js'
 import type {Pieces} from '../format/windows.js'
 
-/** Writes the files of a VM into a folder on this machine, with holes. The `.vmx` file appears only if the backup is intact. */
+/**
+ * Writes the files of a VM as sparse files into a folder on this machine. The `.vmx` file appears only if the backup is
+ * intact. Fails like `readArchive` and `tryFiles`.
+ */
 export function restoreToFolder(
   {open}: BackupData,
   folder: string,
@@ -43,7 +46,7 @@ function writeSparse(file: string, pieces: Pieces, sizeBytes: number): Async<voi
     const handle = await fs.open(file, 'w', 0o600)
     try {
       for await (const {bytes, offset} of pieces) {
-        // A full disk first shortens a write, and only fails the next one.
+        // Loop until everything is written. On a full disk, one write is cut short, and only the next one fails.
         for (let done = 0; done < bytes.length;)
           done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten
       }

@@ -26,7 +26,7 @@ import {descriptorName, formatDescriptor} from '../format/descriptor.js'
 import type {RestoredVmx} from '../format/restored-vmx.js'
 import {withZeros} from '../format/windows.js'
 
-/** The subfolder for the chains, until they have been converted to thin disks. */
+/** The subfolder that holds the uploaded disk chains until they have been converted to thin disks. */
 const CHAINS = 'upload'
 
 export interface UploadOrder {
@@ -79,15 +79,15 @@ export function uploadVm(context: Context, order: UploadOrder): Async<Uploaded> 
   )
 }
 
-/** After an outage, the restore has to stay open, because only its next attempt knows the folder. */
+/** Marks a failed upload as resumable after an outage, because only the next attempt knows which folder to delete. */
 function withLeftover(failed: Failure, folder: string): Failure {
   if (!leavesOpen(failed))
-    return {...failed, message: `${failed.message}. The folder ${folder} may be left on the host`}
+    return {...failed, message: `${failed.message}. The folder ${folder} may still be on the host`}
   const hint = `Run the same command again, which also deletes the incomplete folder ${folder}`
   return {...failed, kind: failed.kind === 'unreachable' ? 'outcome-unknown' : failed.kind, hint}
 }
 
-/** Deletes the folder of an upload from all datastores. */
+/** Deletes the folder of an upload from all datastores. Fails like `Esxi.task`. */
 export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
   return safeTry(async function* () {
     for (const found of yield* findAtTop(esxi, folder)) if (found.path === folder) yield* deleteFolder(esxi, found)
@@ -95,7 +95,10 @@ export function deleteUpload(esxi: Esxi, folder: string): Async<void> {
   })
 }
 
-/** `/folder` cannot resume an upload. After a broken one, the backup is read again, and the finished files are skipped. */
+/**
+ * Uploads the disk chains. ESXi's `/folder` endpoint cannot resume an upload, so after a broken one the backup is read
+ * again, and finished files are skipped.
+ */
 function uploadChains(
   context: Context,
   {data, folder}: UploadOrder,
@@ -143,7 +146,7 @@ function uploadChains(
     })
 
   return retried(esxi, () => {
-    // This meter starts before that of the destination, so the progress shows the bytes that travel to the host.
+    // Start this progress meter before the destination's, so that the progress shows the bytes sent to the host.
     const meter = startMeter()
     const read = data.open().andThen((payload) => readArchive(payload, (saved, next) => attempt(saved, next, meter)))
     return withCleanup(read, async () => meter.end())
@@ -166,7 +169,10 @@ function retried<T>({session, signal}: Esxi, attempt: () => Async<T>): Async<T> 
   })
 }
 
-/** The datastores in a backup only choose among those of the host. If one is gone, the one with the most free space is used. */
+/**
+ * Chooses the datastores for a restored VM. The names in the backup only select among the host's datastores. If one is
+ * gone, the one with the most free space is used.
+ */
 function place(
   {esxi, settings}: Context,
   saved: SavedVm,

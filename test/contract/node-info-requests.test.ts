@@ -20,6 +20,8 @@ describe('requests about nodes', () => {
         nodes.refreshUpdates('pve1'),
         nodes.certificates('pve1'),
         nodes.packageSources('pve1'),
+        nodes.enableRepository('pve1', 'no-subscription'),
+        nodes.disableRepository('pve1', {path: '/etc/apt/sources.list', index: 0, enabled: true, urls: []}),
         nodes.subscription('pve1'),
         nodes.history('pve1', 'year'),
       ]

@@ -2,6 +2,7 @@ import {Autopilot, type Installation} from '../../src/autopilot/autopilot.js'
 import {Catalog} from '../../src/autopilot/catalog/catalog.js'
 import type {AutopilotSettings} from '../../src/autopilot/settings/settings.js'
 import type {Database} from '../../src/autopilot/state/database.js'
+import {HealthRecords} from '../../src/autopilot/state/health-records.js'
 import {AutopilotState} from '../../src/autopilot/state/state.js'
 import type {Timing} from '../../src/repositories/pve.js'
 import {fail} from '../../src/domain/failure.js'
@@ -30,6 +31,7 @@ export class StubAutopilot extends Autopilot {
       folderUse: 'read',
       state: database && new AutopilotState(database, now, process.pid),
       catalog: database && new Catalog(database, settings.file, now),
+      health: database ? new HealthRecords(database) : {last: () => new Map()},
       connect: async () => fail('unreachable', 'no cluster'),
       login: async () => 'root@pam',
       ssh: async () => undefined,

@@ -95,7 +95,10 @@ describe('dashboard', () => {
     recordPast(database, PAST, Date.now())
     const text = 'git: down: https://git.lan answered 502'
     const messages = new Messages(database, Date.now, process.pid)
-    messages.add({id: 'past', createdAt: Date.now(), event: 'service_down', service: 'git', text}, 'phone')
+    messages.add(
+      {id: 'past', createdAt: Date.now(), event: 'service_down', severity: 'critical', service: 'git', text},
+      'phone',
+    )
     messages.update('phone', ['past'], {sentAt: Date.now()})
     database.close()
     // Backups count only while they are there.

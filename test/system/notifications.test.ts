@@ -29,7 +29,7 @@ function channelOf(type: string, settings: Readonly<Record<string, unknown>>): C
   return newChannel(kind, {name: type, on: new Set(EVENT_NAMES)}, settings, Object.fromEntries(secrets))
 }
 
-const STRANGE = {id: '1', event: 'backup_failed', service: 'db', createdAt: 0} as const
+const STRANGE = {id: '1', event: 'backup_failed', severity: 'warning', service: 'db', createdAt: 0} as const
 
 /** Where nothing listens. */
 async function unusedAddress(): Promise<string> {
@@ -41,6 +41,7 @@ describe('channels', () => {
     id: 'a1',
     title: 'db: backup failed',
     text: 'storage nas is full\nünïcode',
+    severity: 'critical',
     problem: true,
     notifications: [],
   }

@@ -5,17 +5,25 @@ import {sendWith} from './command.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {textWithLink, withoutMentions} from './literal.js'
 
+/** Apprise has no common priority option. Each target service derives its icon, color or urgency from the notification type. */
+const TYPES = {critical: 'failure', warning: 'warning', info: 'info'}
+
 export const apprise = channelKind({
   type: 'apprise',
   description: 'Sends notifications through Apprise. The `apprise` program must be installed.',
   settings: {urls: requiredSecret('Apprise URLs, one per line.')},
   /** The URLs contain passwords, which other users could read in the arguments of the command. They are passed in a private file instead. */
-  async send({urls}, {title, ...message}, {programs}) {
+  async send({urls}, {severity, title, ...message}, {programs}) {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-'))
     try {
       const file = path.join(folder, 'apprise.txt')
       fs.writeFileSync(file, `${urls}\n`, {mode: 0o600})
-      const args = [`--config=${file}`, `--title=${withoutMentions(title)}`, '--input-format=text']
+      const args = [
+        `--config=${file}`,
+        `--title=${withoutMentions(title)}`,
+        '--input-format=text',
+        `--notification-type=${TYPES[severity]}`,
+      ]
       return await sendWith({command: 'apprise', args}, withoutMentions(textWithLink(message)), programs)
     } finally {
       fs.rmSync(folder, {recursive: true, force: true})

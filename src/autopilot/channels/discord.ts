@@ -3,6 +3,8 @@ import {codeBlock} from './literal.js'
 import {post} from './post.js'
 
 const MAX_CHARACTERS = 2000
+/** Discord's message flag `SUPPRESS_NOTIFICATIONS`. */
+const SILENT = 4096
 
 export const discord = channelKind({
   type: 'discord',
@@ -11,7 +13,11 @@ export const discord = channelKind({
   send: ({url}, message) =>
     post(
       url,
-      {content: codeBlock(message, MAX_CHARACTERS), allowed_mentions: {parse: []}},
+      {
+        content: codeBlock(message, MAX_CHARACTERS),
+        allowed_mentions: {parse: []},
+        ...(message.severity === 'info' && {flags: SILENT}),
+      },
       {'Idempotency-Key': message.id},
     ),
 })

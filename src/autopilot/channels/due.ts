@@ -1,57 +1,60 @@
-import {kindOfEvent, type NotificationEvent, type Phase} from '../settings/notification.js'
+import {
+  highestSeverity,
+  kindOfEvent,
+  type Notification,
+  type NotificationEvent,
+  type Phase,
+} from '../settings/notification.js'
+import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {Turn} from '../state/messages.js'
 
-/** The last message of a channel about a subject. */
+/** The last notification that a channel received about a subject, such as the health of one service. */
 export interface Told {
-  /** Time of the last turn that it knew of. */
+  /** Time of the newest event that the notification covered. */
   readonly at: number
-  /** When it was sent, which may be much later than it was written. */
+  /** When the notification was delivered, which can be long after it was queued. */
   readonly sentAt: number
   readonly phase: Phase
-  /** False if it may not have arrived. */
+  /** False if the notification may not have arrived. */
   readonly isCertain: boolean
 }
 
-export interface DueMessage {
+export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'nextStep' | 'severity' | 'text' | 'title'> {
   readonly phase: Phase
-  readonly event: NotificationEvent
-  /** The event that began the problem. */
+  /** The event that opened the problem. */
   readonly begun: NotificationEvent
-  readonly text: string
-  readonly title?: string
-  readonly cause?: string
 }
 
 export interface TellingRules {
   readonly cooldownMs: number
-  /** Returns a time with its zone. */
+  /** Formats a time with its time zone. */
   timeText(time: number): string
-  /** Command that helps, for problems whose text names none. */
+  /** The next step for problems that an earlier version recorded without one. */
   readonly remedy: string
 }
 
-/** If a problem begins so often within the cooldown, one message says so instead of each. */
-const MAX_BEGINNINGS = 3
-/** Part of the cooldown after which a subject without changes is stable again. */
-const CALM = 1 / 4
-/** Number of cooldowns until the first reminder. The time between them doubles, up to a day. */
-const PATIENCE = 4
-/** A problem that has ended before a channel could be told is mentioned for this time. */
-const MENTIONED_MS = 3 * DAY_MS
-
-/** A run that keeps failing for the same reason is reported again after this time. */
+/** A problem that starts this many times within the alert cooldown is reported once, as unstable. */
+const UNSTABLE_COUNT = 3
+/** An unstable service counts as stable again after this fraction of the alert cooldown without a change. */
+const STABLE_FRACTION = 1 / 4
+/** Number of alert cooldowns before the first reminder of an outage. The gap between reminders then doubles, up to one day. */
+const REMINDER_COOLDOWNS = 4
+/** A problem that was resolved before its alert could be delivered is still reported if it started within this time. */
+const LATE_REPORT_MS = 3 * DAY_MS
+/** A backup that keeps failing for the same reason is reported again after this time. */
 const REPEAT_MS = 7 * DAY_MS
 
 const isEnd = ({event}: Turn): boolean => kindOfEvent(event).isEnd === true
 
-/** Dates, sizes and IDs differ between failures that have the same reason. */
+/** Removes dates, sizes and IDs from a failure's text, so that repeats of the same failure compare as equal. */
 const reasonOf = ({text}: Turn): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
 /**
- * Decides what a channel has to say about a subject now, so that its last message is true: from what has happened to the subject,
- * oldest first, and from what the channel has said last.
+ * Returns the notification that brings a channel up to date on one subject, or undefined if none is due.
+ * @param recorded the events of the subject, oldest first
+ * @param last the last notification that the channel received about the subject
  */
 export function dueMessage(
   recorded: readonly Turn[],
@@ -59,63 +62,67 @@ export function dueMessage(
   now: number,
   {cooldownMs, remedy, timeText}: TellingRules,
 ): DueMessage | undefined {
-  // Times in the future are from a clock that was ahead.
+  // A timestamp in the future comes from a clock that was ahead. Treat it as older than the cooldown.
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
   const turns = recorded.map((turn) => ({...turn, at: past(turn.at)}))
-  const told = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
+  const sent = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
   const changes = turns.filter((turn, at) => at === 0 || isEnd(turn) !== isEnd(turns[at - 1]!))
-  const beginnings = changes.filter((turn) => !isEnd(turn))
-  const [newest, changed, begun] = [turns.at(-1), changes.at(-1), beginnings.at(-1)]
+  const starts = changes.filter((turn) => !isEnd(turn))
+  const [newest, changed, begun] = [turns.at(-1), changes.at(-1), starts.at(-1)]
   if (newest === undefined || changed === undefined || begun === undefined) return undefined
-  const heard = told?.isCertain === true ? told.phase : undefined
+  const knownPhase = sent?.isCertain === true ? sent.phase : undefined
   const problems = turns.slice(turns.indexOf(begun)).filter((turn) => !isEnd(turn))
   const {title, topic} = kindOfEvent(begun.event)
-  const latestTitle = problems.at(-1)?.title
   const from = begun.since ?? begun.at
-  const say = (phase: Phase, texts: readonly string[], more: readonly string[]): DueMessage => {
-    const effects = problems.flatMap(({effect}) => effect ?? [])
-    const lines = [...new Set([...texts, ...effects]), ...more]
-    const isHelpful = phase === 'ends' || lines.some((line) => line.includes('homelab '))
+  const compose = (phase: Phase, texts: readonly string[], period?: string): DueMessage => {
+    const impacts = problems.flatMap(({effect}) => effect ?? [])
+    const current = phase === 'ends' ? [] : problems
+    const latest = current.at(-1)
+    const nextStep = latest && (latest.nextStep ?? (latest.text.includes('homelab ') ? undefined : remedy))
     return {
       phase,
       event: phase === 'ends' ? newest.event : begun.event,
       begun: begun.event,
-      text: [...lines, ...(isHelpful ? [] : [remedy])].join('\n'),
-      ...(phase !== 'ends' && latestTitle !== undefined && {title: latestTitle}),
+      severity: highestSeverity(current.map(({event, severity}) => severity ?? kindOfEvent(event).severity)),
+      text: [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n'))), period, nextStep]
+        .filter(Boolean)
+        .join('\n'),
+      ...defined({nextStep, title: latest?.title}),
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }
-  // Nobody knows how long a finding was there before.
+  // A `doctor` finding may have existed long before it was found, so the alert does not claim a start time.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`
   const texts = problems.map(({text}) => text)
 
-  const recent = beginnings.filter(({at}) => now - at < cooldownMs)
-  if (now - changed.at < cooldownMs * CALM && (recent.length >= MAX_BEGINNINGS || heard === 'unstable')) {
+  const recent = starts.filter(({at}) => now - at < cooldownMs)
+  const isUnstable = recent.length >= UNSTABLE_COUNT || knownPhase === 'unstable'
+  if (isUnstable && now - changed.at < cooldownMs * STABLE_FRACTION) {
     const often = `${recent.length} times in ${formatDuration((now - (recent[0]?.at ?? now)) / 1000)}`
-    return heard === 'unstable' ? undefined : say('unstable', [`${title} ${often}`, ...texts], [])
+    return knownPhase === 'unstable' ? undefined : compose('unstable', [`${title} ${often}`, ...texts])
   }
 
   if (isEnd(newest)) {
-    const isUnheard = begun.at > Math.max(told?.at ?? -Infinity, now - MENTIONED_MS)
-    if (!isUnheard && (told === undefined || heard === 'ends')) return undefined
+    const isUnreported = begun.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
+    if (!isUnreported && (sent === undefined || knownPhase === 'ends')) return undefined
     return topic === 'health'
-      ? say('ends', [newest.text], [`From ${timeText(from)} to ${timeText(changed.at)}.`])
-      : say('ends', [newest.text], [`Before, since ${timeText(from)}: ${texts[0]?.split('\n')[0]}`])
+      ? compose('ends', [newest.text], `From ${timeText(from)} to ${timeText(changed.at)}.`)
+      : compose('ends', [newest.text], `The problem since ${timeText(from)} was: ${texts[0]?.split('\n')[0]}`)
   }
 
-  if (told === undefined || heard === undefined || heard === 'ends' || heard === 'unstable')
-    return say('begins', texts, [since()])
+  if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable')
+    return compose('begins', texts, since())
   if (topic === 'health') {
-    const pause = Math.min(DAY_MS, Math.max(cooldownMs * PATIENCE, told.sentAt - begun.at))
+    const pause = Math.min(DAY_MS, Math.max(cooldownMs * REMINDER_COOLDOWNS, sent.sentAt - begun.at))
     const duration = `for ${formatDuration((now - from) / 1000)}`
-    return cooldownMs > 0 && now - told.sentAt >= pause ? say('lasts', [duration, ...texts], [since()]) : undefined
+    return cooldownMs > 0 && now - sent.sentAt >= pause ? compose('lasts', [duration, ...texts], since()) : undefined
   }
 
-  // A backup that keeps failing is also reported by its age. Other failed runs have no such second alert.
+  // Failing backups repeat their alert only weekly, because a separate alert fires when the last good backup becomes too old.
   const repeatMs = topic === 'backup' ? Math.max(cooldownMs, REPEAT_MS) : cooldownMs
-  const known = new Set(problems.flatMap((turn) => (turn.at <= told.at ? reasonOf(turn) : [])))
-  const isNews = (turn: Turn): boolean =>
-    turn.at > told.at && (turn.at - told.sentAt >= repeatMs || !known.has(reasonOf(turn)))
-  const news = problems.filter((turn) => isNews(turn)).map(({text}) => text)
-  return news.length > 0 && now - told.sentAt >= cooldownMs ? say('begins', news, [since()]) : undefined
+  const known = new Set(problems.flatMap((turn) => (turn.at <= sent.at ? reasonOf(turn) : [])))
+  const isNew = (turn: Turn): boolean =>
+    turn.at > sent.at && (turn.at - sent.sentAt >= repeatMs || !known.has(reasonOf(turn)))
+  const newTexts = problems.filter((turn) => isNew(turn)).map(({text}) => text)
+  return newTexts.length > 0 && now - sent.sentAt >= cooldownMs ? compose('begins', newTexts, since()) : undefined
 }

@@ -12,6 +12,8 @@ import {distrust, tlsOptions, trustSettings, type Trust} from './trust.js'
 
 const SUBMISSION_PORT = 587
 const TLS_PORT = 465
+/** Nodemailer turns a priority into the `X-Priority` and `Importance` mail headers. */
+const PRIORITIES = {critical: 'high', warning: 'normal', info: 'low'} as const
 
 interface MailServer extends Trust {
   readonly smtp_host: string
@@ -36,13 +38,14 @@ export const email = channelKind({
     to: described(words, 'Email addresses of the recipients.'),
     ...trustSettings,
   },
-  async send({from, to, ...server}, {id, title, ...message}) {
+  async send({from, to, ...server}, {id, severity, title, ...message}) {
     const {default: MailComposer} = await import('nodemailer/lib/mail-composer')
     const mail = new MailComposer({
       from,
       to: [to].flat(),
       subject: `[homelab] ${title}`,
       text: textWithLink(message),
+      priority: PRIORITIES[severity],
       messageId: `<${id}@homelab>`,
     }).compile()
     const content = await mail.build()

@@ -5,6 +5,8 @@ import {trustSettings} from './trust.js'
 
 /** Maximum length of a message. The server refuses longer ones. */
 const MAX_BYTES = 4000
+/** The ntfy priorities `high`, `default` and `low`. */
+const PRIORITIES = {critical: 4, warning: 3, info: 2}
 
 export const ntfy = channelKind({
   type: 'ntfy',
@@ -14,12 +16,12 @@ export const ntfy = channelKind({
     token: secret('Access token for a protected ntfy topic.'),
     ...trustSettings,
   },
-  async send({token, url, ...trust}, {id, problem, text, title, url: click}) {
+  async send({token, url, ...trust}, {id, severity, text, title, url: click}) {
     const [, server = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(url) ?? []
     const message = Buffer.from(text).subarray(0, MAX_BYTES).toString()
     return post(
       server,
-      {topic, title, message, priority: problem ? 4 : 3, ...(click !== undefined && {click})},
+      {topic, title, message, priority: PRIORITIES[severity], ...(click !== undefined && {click})},
       {'X-Id': id, ...(token !== undefined && {Authorization: `Bearer ${token}`})},
       {...trust, isOpen: isOpen(server, token)},
     )

@@ -1,105 +1,75 @@
-import {
-  byCause,
-  kindOfEvent,
-  messageOf,
-  type Notification,
-  type NotificationEvent,
-  type Topic,
-} from '../settings/notification.js'
+import {isFailureEvent, kindOfEvent, type Topic} from '../settings/notification.js'
 import {monitored, serviceInName} from '../settings/monitored.js'
-import {withConfigFile} from '../settings/suggested-commands.js'
 import type {Channel} from '../settings/settings.js'
-import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {uuidFrom} from '../../domain/text/uuid.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {momentsIn} from '../../domain/time/zone.js'
 import {isOver, type StoredNotification, type Subject, type Turn} from '../state/messages.js'
 import type {Autopilot} from '../autopilot.js'
+import {nextStep, type Alert, type ProblemAlert} from './alert.js'
+import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type Told} from './due.js'
-import {remedyFor} from './remedy.js'
 
 export interface UnsentMessage {
   readonly channel: string
   readonly reason: string
 }
 
-interface EventDetails {
-  /** Topic of the problem, if the kind of event does not determine it. */
-  readonly topic?: Topic
-  /** Identifies the problem, if its name changes. Default: the name. */
-  readonly id?: string
-  /** When it began, if that is earlier than now. */
-  readonly since?: number
-  /** Consequences of the problem. */
-  readonly effect?: string
-  /** Replaces the title of the event. */
-  readonly title?: string
-}
-
-const RETRY_MS = 30_000
-/** How long a message is reserved for the process that sends it. If that process dies, others send it after this time. */
+/** How long a notification is reserved for the process that sends it. After this time, another process may send it. */
 const LEASE_MS = 120_000
 const KEPT_MS = 72 * 3_600_000
-/** Maximum number of causes that are reported in separate messages. If there are more, they are combined. */
-const MAX_SINGLE = 3
-const UNACCEPTED = 'This channel did not accept the text. To read it: homelab autopilot notify --history'
-/** A server that asks to try again later gets this time before it counts as failed. */
+/** A notification server may answer "try again later" for this long before its channel is reported as failed. */
 const BUSY_MS = 15 * 60_000
-/** While messages are sent, new ones may become due. */
+/** Limit on the passes of one delivery. Sending can queue further alerts, such as an alert about a failed channel. */
 const MAX_ROUNDS = 5
-/** Multiples of this number spread evenly between 0 and 1. */
-const GOLDEN = 0.618_033_988_749_895
+/** After an outage ends, alerts about the problems that it caused wait this long, so that missed backups can catch up. */
+const CATCH_UP_MS = 30 * 60_000
+const DEFAULT_STEP = nextStep('To see more', 'autopilot', 'status')
 
-/** Records problems and news, and tells each channel what it does not know yet. Nothing is lost if this process ends. */
+/** Records alerts in the state database, and keeps every notification channel up to date on them. Queued alerts survive a crash. */
 export class Outbox {
   private readonly timeText: (time: number) => string
+  private readonly delivery: Delivery
 
   constructor(private readonly autopilot: Autopilot) {
     this.timeText = momentsIn(autopilot.settings.timeZone)
+    this.delivery = new Delivery(autopilot)
   }
 
   /**
-   * Records an event. Must be called in the transaction that records its reason. `dueMessage` decides when channels hear of
-   * problems and their ends; news are sent to all that want them.
+   * Records an alert. Call this in the same transaction that records the reason for the alert, so that a crash cannot lose it.
+   * `dueMessage` decides when problems and recoveries are sent. Other alerts are queued at once.
    */
-  queue(
-    event: NotificationEvent,
-    name: string,
-    text: string,
-    {effect, id = name, since, title, ...more}: EventDetails = {},
-  ): void {
-    const {messages} = this.autopilot.state
-    const {isEnd = false, problem, topic = more.topic} = kindOfEvent(event)
-    const all = this.autopilot.settings.channels
-    if (topic === undefined) return this.announce(event, name, text, all)
-    const key = `${more.topic ?? topic} ${id}`
-    const {file} = this.autopilot.settings
-    const known = messages.subject(key) ?? {key, file, name, turns: []}
+  queue(alert: Alert): void {
+    const {settings, state, timing} = this.autopilot
+    const {body: text, event, name, id = name, since, title} = alert
+    const {isEnd = false, topic: eventTopic} = kindOfEvent(event)
+    const topic = alert.topic ?? eventTopic
+    if (topic === undefined) return this.announce(alert, settings.channels)
+    const key = `${topic} ${id}`
+    const known = state.messages.subject(key) ?? {key, turns: []}
     let informed: readonly Channel[] = []
     if (!isOver(known) || !isEnd) {
+      const {impact: effect, nextStep: step, outage, severity} = alert as Partial<ProblemAlert>
+      // If the given outage has a cause of its own, such as a lost quorum, the user gets an alert about that cause instead.
+      const root = outage && (this.autopilot.health.last().get(outage)?.cause?.name ?? outage)
       const turn: Turn = {
-        at: nextAfter(known.turns.at(-1), this.autopilot.timing.now()),
+        at: nextAfter(known.turns.at(-1), timing.now()),
         event,
         text,
-        ...defined({effect, since, title}),
+        ...defined({effect, since, title, severity, nextStep: step, outage: root}),
       }
-      const subject = {...known, file, name, turns: [...known.turns, turn]}
-      informed = this.settle(isEnd ? this.ended(subject) : subject)
+      const subject = {key, file: settings.file, name, turns: [...known.turns, turn]}
+      informed = this.settle(isEnd ? this.resolved(subject) : subject)
     }
 
-    // A success is news even for channels that knew of no problem.
-    if (isEnd && !problem)
-      this.announce(
-        event,
-        name,
-        text,
-        all.filter((channel) => !informed.includes(channel)),
-      )
+    // Channels that subscribe to successes get every success, even if no problem was open.
+    const others = settings.channels.filter((channel) => !informed.includes(channel))
+    if (isEnd && !isFailureEvent(event)) this.announce(alert, others)
   }
 
-  /** Ends a problem without a message, for example because the user has acknowledged it. */
+  /** Closes a problem without a recovery notification, for example because the user has acknowledged it. */
   dismiss({id, topic}: {readonly topic: Topic; readonly id: string}): void {
     const {settings, state} = this.autopilot
     const subject = state.messages.subject(`${topic} ${id}`)
@@ -112,16 +82,16 @@ export class Outbox {
     state.messages.putSubject({...subject, turns: []}, true)
   }
 
-  /** Tries once to send a message that cannot be queued, e.g. because the disk is full. */
-  async sendUnrecorded(event: NotificationEvent, service: string, text: string): Promise<boolean> {
-    const id = this.newId()
-    const message = messageOf(id, [{id, event, service, text, createdAt: this.autopilot.timing.now()}])
-    const channels = this.autopilot.settings.channels.filter(({on}) => on.has(event))
+  /** Sends an alert once without queuing it, for when the state database is unusable. Returns false if every channel failed. */
+  async sendUnrecorded(alert: Alert): Promise<boolean> {
+    const notification = this.delivery.announcement(alert)
+    const message = this.delivery.message(notification.id, [notification])
+    const channels = this.autopilot.settings.channels.filter(({on}) => on.has(alert.event))
     const results = await Promise.all(channels.map((channel) => channel.send(message, this.autopilot.programs)))
     return channels.length === 0 || results.some((sent) => sent.isOk() || sent.error.kind === 'outcome-unknown')
   }
 
-  /** Returns the notifications that were not sent yet, oldest first. */
+  /** Returns the notifications that have not been sent yet, oldest first. */
   waiting(): StoredNotification[] {
     this.autopilot.state.transaction(() => this.settleAll())
     return this.autopilot.state.messages.waiting(this.autopilot.timing.now() - KEPT_MS)
@@ -131,39 +101,31 @@ export class Outbox {
   async deliver(): Promise<UnsentMessage[]> {
     const failed = new Map<string, string>()
     for (let round = 0; round < MAX_ROUNDS; round++) {
-      const due = this.due()
+      const due = this.claimDue()
       const channels = this.autopilot.settings.channels.filter(({name}) => due.some(({channel}) => channel === name))
       if (channels.length === 0) break
       const sent = await Promise.all(
         channels.map(async (channel) => {
-          const own = due.filter((one) => one.channel === channel.name)
-          return {channel, problem: await this.deliverTo(channel, own)}
+          const own = due.filter((notification) => notification.channel === channel.name)
+          return {channel, problem: await this.delivery.send(channel, own)}
         }),
       )
       for (const {channel, problem} of sent) {
         if (problem !== undefined) failed.set(channel.name, problem.message)
-        this.record(channel, problem)
+        this.reportChannel(channel, problem)
       }
     }
 
     return [...failed].map(([channel, reason]) => ({channel, reason}))
   }
 
-  private newId(): string {
-    const {state, timing} = this.autopilot
-    // Unique among the recorded ones whatever the random numbers are.
-    const offset = state.messages.last() * GOLDEN
-    let digit = 0
-    return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
+  private announce(alert: Alert, channels: readonly Channel[]): void {
+    const notification = this.delivery.announcement(alert)
+    for (const {name, on} of channels) if (on.has(alert.event)) this.autopilot.state.messages.add(notification, name)
   }
 
-  private announce(event: NotificationEvent, service: string, text: string, channels: readonly Channel[]): void {
-    const notification = {id: this.newId(), event, service, text, createdAt: this.autopilot.timing.now()}
-    for (const {name, on} of channels) if (on.has(event)) this.autopilot.state.messages.add(notification, name)
-  }
-
-  /** Decides what is still to be said of all subjects, and reserves what is due. */
-  private due(): StoredNotification[] {
+  /** Brings the notification queue up to date, and reserves the due notifications for this process. */
+  private claimDue(): StoredNotification[] {
     const {state, timing} = this.autopilot
     const {messages} = state
     return state.transaction(() => {
@@ -177,200 +139,160 @@ export class Outbox {
   private settleAll(): void {
     const {messages} = this.autopilot.state
     for (const subject of messages.unsettled(this.autopilot.settings.file))
-      if (this.isForgotten(subject)) messages.putSubject({...subject, turns: []}, true)
+      if (this.isRemovedService(subject)) messages.putSubject({...subject, turns: []}, true)
       else this.settle(subject)
   }
 
   /**
-   * True while the run is in progress that an event is from: others in the run may have the same cause, and become one message with
-   * it. Nobody waits long for that.
+   * True if an alert should wait for its run to end, so that failures with the same cause become one message.
+   * The wait is limited to a quarter of the alert cooldown.
    */
-  private isEarly(topic: Topic, {name, turns}: Subject): boolean {
+  private waitsForRun(topic: Topic, {name, turns}: Subject): boolean {
     const {settings, state, timing} = this.autopilot
     const {at = 0} = turns.at(-1) ?? {}
     const isRun = topic === 'backup' || topic === 'update' || topic === 'restore-test'
     return isRun && timing.now() - at < settings.cooldownMs / 4 && state.isRunning(name)
   }
 
-  /** True for the health of a service that was removed from the autopilot file. */
-  private isForgotten({key, name}: Subject): boolean {
+  /**
+   * True if the channel gets an alert about the outage that caused a problem, so the problem needs no alert of its own yet.
+   * A problem that outlasts the outage by `CATCH_UP_MS` is reported normally.
+   */
+  private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
+    const {health, state, timing} = this.autopilot
+    const {outage} = turns.findLast(({event}) => kindOfEvent(event).isEnd !== true) ?? {}
+    if (outage === undefined || this.mutedUntil(outage) !== undefined) return false
+    // The next health checks will either confirm or clear the outage.
+    if (health.last().get(outage)?.state === 'failing') return true
+    const events = state.messages.subject(`health ${outage}`)?.turns ?? []
+    const last = events.at(-1)
+    if (last === undefined || !events.some(({event}) => event !== 'service_recovered' && on.has(event))) return false
+    return !isOver({turns: events}) || Math.abs(timing.now() - last.at) < CATCH_UP_MS
+  }
+
+  /** True for a health problem of a service that was removed from the config file. */
+  private isRemovedService({key, name}: Subject): boolean {
     const service = serviceInName(name)
     const {services} = this.autopilot.settings.monitoring
-    return key.startsWith('health ') && service !== undefined && !services.some((one) => one.name === service)
+    return key.startsWith('health ') && service !== undefined && !services.some((known) => known.name === service)
   }
 
   /**
-   * Replaces the waiting notifications about a subject by what is true now.
-   * @returns the channels that are told about its end
+   * Updates each channel's queued notification about a subject, so that no outdated alert is sent.
+   * @returns the channels that will get a recovery notification
    */
   private settle(subject: Subject): readonly Channel[] {
     const {settings, state, timing} = this.autopilot
     const {key, name, turns} = subject
     const topic = key.split(' ')[0] as Topic
     const now = timing.now()
-    const rules = {cooldownMs: settings.cooldownMs, remedy: remedyFor(topic, name), timeText: this.timeText}
-    const isMuted = this.muteOf(name) !== undefined
+    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText, remedy: DEFAULT_STEP}
+    const isMuted = this.mutedUntil(name) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now
-    const isEarly = this.isEarly(topic, subject)
+    const isEarly = this.waitsForRun(topic, subject)
     let isSettled = isOver(subject)
     const informed = settings.channels.filter((channel) => {
       if (name === nameOf(channel)) return false
       const {sent, waiting} = state.messages.about(key, channel.name)
-      // The result of sending is not known yet.
+      // Leave a notification alone while a process is sending it.
       if (waiting?.isHeld === true) return (isSettled = false)
       const isDoubtful = waiting?.message !== undefined
-      const told = toldBy(isDoubtful ? waiting : sent)
-      // A channel that fails has nothing to say of others: they may have the same cause.
-      const isSilent = isMuted || (topic === 'channel' && this.autopilot.state.messages.isOpen(topic, nameOf(channel)))
+      const last = lastReceived(isDoubtful ? waiting : sent)
+      // A failing channel gets no alerts about other failing channels, because both failures probably have the same cause.
+      const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
+      const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForOutage(subject, channel))
       if (isSilent) isSettled = false
-      const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, told, now, rules), told)
+      const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules), last)
       const due = isEarly ? undefined : wanted
-      const isSame = waiting !== undefined && isAlike(waiting, due)
+      const isSame = waiting !== undefined && isSamePhase(waiting, due)
       if (waiting !== undefined && !isSame && !(isDoubtful && due === undefined)) state.messages.withdraw(waiting)
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
         state.messages.rewrite(waiting, due, seen)
       if (!isSame && due !== undefined) {
-        const {begun: _, ...what} = due
-        id ??= this.newId()
-        state.messages.add({...what, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
+        const {begun: _, ...content} = due
+        id ??= this.delivery.newId()
+        state.messages.add({...content, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
       }
 
-      if (wanted !== undefined || (told !== undefined && told.phase !== 'ends') || isDoubtful) isSettled = false
+      if (wanted !== undefined || (last !== undefined && last.phase !== 'ends') || isDoubtful) isSettled = false
       return wanted?.phase === 'ends'
     })
     state.messages.putSubject(subject, isSettled)
     return informed
   }
 
-  /** Returns until when nothing is said of a name; undefined if it is not muted. */
-  private muteOf(name: string): number | undefined {
+  /** Returns when the mute of a service or node expires, or undefined if it is not muted. */
+  private mutedUntil(name: string): number | undefined {
     const mutes = this.autopilot.state.messages.mutes()
     return mutes.get(name) ?? mutes.get(name.split(' ')[0] ?? '')
   }
 
-  /** Ends the silence about what works again. What happened in silence is not mentioned later. */
-  private ended(subject: Subject): Subject {
-    const {messages} = this.autopilot.state
-    const until = this.muteOf(subject.name)
-    if (until === undefined && !subject.key.startsWith('channel ')) return subject
-    if (until === Infinity) messages.unmute(subject.name)
-    const isKnown = this.autopilot.settings.channels.some(({name}) => {
-      const {phase = 'ends'} = messages.about(subject.key, name).sent ?? {}
+  /** Ends an open-ended mute when its problem is resolved. A problem whose alert was withheld gets no recovery notification either. */
+  private resolved(subject: Subject): Subject {
+    const {settings, state} = this.autopilot
+    const until = this.mutedUntil(subject.name)
+    const isCovered = settings.channels.some((channel) => this.waitsForOutage(subject, channel))
+    if (until === undefined && !isCovered && !subject.key.startsWith('channel ')) return subject
+    if (until === Infinity) state.messages.unmute(subject.name)
+    const wasReported = settings.channels.some(({name}) => {
+      const {phase = 'ends'} = state.messages.about(subject.key, name).sent ?? {}
       return phase !== 'ends'
     })
-    return isKnown ? subject : {...subject, turns: []}
+    return wasReported ? subject : {...subject, turns: []}
   }
 
-  private async deliverTo(channel: Channel, due: readonly StoredNotification[]): Promise<Failure | undefined> {
-    const {installation, programs, state, timing} = this.autopilot
-    let refused: Failure | undefined
-    for (const [id, notifications] of this.messages(due)) {
-      const ids = notifications.map((one) => one.id)
-      // The id is recorded before sending. After a crash, the message is sent again with the same id, so that receivers can
-      // ignore the repetition.
-      state.messages.update(channel.name, ids, {message: id})
-      const readable = notifications.map((notification) =>
-        forReaders({...notification, text: withConfigFile(notification.text, installation.customFile)}),
-      )
-      const send = (all: readonly Notification[]): Promise<Result<void, Failure>> =>
-        channel.send({...messageOf(id, all, this.timeText), ...this.linkTo(notifications)}, programs)
-      let sent = await send(readable)
-      // A text that a server does not accept, e.g. because a guest has written what spam filters look for, would hold up all others.
-      if (sent.isErr() && sent.error.kind === 'refused')
-        sent = await send(readable.map((one) => ({...one, text: UNACCEPTED})))
-      // What some recipients have got is not sent again.
-      if (sent.isErr() && sent.error.kind === 'partial') refused = sent.error
-      else if (sent.isErr()) {
-        // A message that certainly did not arrive, by no attempt, may be combined with others next time.
-        const isNew = notifications.every(({message: earlier}) => earlier === undefined)
-        if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
-        const waiting = due.map((one) => one.id)
-        state.messages.update(channel.name, waiting, {notBefore: timing.now() + RETRY_MS})
-        return sent.error
-      }
-
-      state.messages.update(channel.name, ids, {sentAt: timing.now()})
-    }
-
-    return refused
-  }
-
-  /** Returns the page of the dashboard about notifications: that of their service, or the first one. */
-  private linkTo(notifications: readonly StoredNotification[]): {readonly url?: string} {
-    const {dashboardUrl, services} = this.autopilot.settings
-    if (dashboardUrl === undefined) return {}
-    const names = new Set(notifications.map(({service}) => service.split(/[ @]/)[0]))
-    const [service] = services.filter(({name}) => names.has(name))
-    return {url: names.size === 1 && service ? `${dashboardUrl}/services/${service.name}` : `${dashboardUrl}/`}
-  }
-
-  private messages(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
-    const messages = new Map<string, StoredNotification[]>()
-    const causes = byCause(due.filter(({message}) => message === undefined))
-    const digest = causes.length > MAX_SINGLE ? this.newId() : undefined
-    const ids = new Map(causes.flatMap((group) => group.map((one) => [one, digest ?? group[0]?.id] as const)))
-    for (const one of due) {
-      const id = one.message ?? ids.get(one) ?? one.id
-      messages.set(id, [...(messages.get(id) ?? []), one])
-    }
-
-    return messages
-  }
-
-  /** Reports a channel that fails through the others, and when it works again. */
-  private record(channel: Channel, failed: Failure | undefined): void {
+  /** Reports the failure or recovery of a notification channel through the other channels. */
+  private reportChannel(channel: Channel, failed: Failure | undefined): void {
     const {state, timing} = this.autopilot
     const since = timing.now() - BUSY_MS
-    const isWaiting = state.messages.waiting(0).some((one) => one.channel === channel.name && one.createdAt < since)
-    if (failed?.details?.['isBusy'] === true && !isWaiting) return
-    // The channel itself can report a recipient that is refused, to the others.
-    const isPart = failed?.kind === 'partial'
+    const isOverdue = state.messages
+      .waiting(0)
+      .some((queued) => queued.channel === channel.name && queued.createdAt < since)
+    if (failed?.details?.['isBusy'] === true && !isOverdue) return
+    // A rejected email recipient is a separate problem, so that the same channel can report it to its other recipients.
+    const isPartial = failed?.kind === 'partial'
+    const step = nextStep('To test the channel', 'autopilot', 'notify', channel.name)
     state.transaction(() => {
-      for (const name of [nameOf(channel), partOf(channel)]) {
-        const problem = isPart === (name === partOf(channel)) ? failed?.message : undefined
+      for (const name of [nameOf(channel), recipientOf(channel)]) {
+        const problem = isPartial === (name === recipientOf(channel)) ? failed?.message : undefined
         const last = state.messages.subject(`channel ${name}`)?.turns.at(-1)
         const known = last?.event === 'channel_failed' ? last.text : undefined
-        if (problem === known || (failed !== undefined && this.isBlamed(failed))) continue
-        if (problem !== undefined) this.queue('channel_failed', name, problem)
-        else this.queue('service_recovered', name, 'it gets messages again', {topic: 'channel'})
+        if (problem === known || (failed !== undefined && this.isInternetOutage(failed))) continue
+        if (problem !== undefined) this.queue({event: 'channel_failed', name, body: problem, nextStep: step})
+        else this.queue({event: 'service_recovered', name, body: 'alerts are delivered again', topic: 'channel'})
       }
     })
   }
 
-  /** True if the internet connection is known to be the cause of a failure. */
-  private isBlamed({kind}: Failure): boolean {
+  /** True if a channel failed because the internet connection is known to be down. */
+  private isInternetOutage({kind}: Failure): boolean {
     return kind === 'unreachable' && this.autopilot.state.messages.isOpen('health', monitored('internet').name)
   }
 }
 
-/** Names of a channel, and of some of its recipients, in messages. */
+/** The name of a failing channel in alerts. This name is also the key of the problem in the state database. */
 const nameOf = ({name}: Channel): string => `channel ${name}`
-const partOf = ({name}: Channel): string => `part of channel ${name}`
+const recipientOf = ({name}: Channel): string => `part of channel ${name}`
 
-/** Returns a time for a turn that is later than the last one, unless that is from a clock that was ahead. */
+/** Returns a timestamp for a new event that sorts after the previous event, unless the previous timestamp is in the future. */
 function nextAfter(last: Turn | undefined, now: number): number {
   return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)
 }
 
-/** Returns what a receiver gets of a notification. */
-function forReaders({cause, createdAt, event, id, phase, service, text, title}: StoredNotification) {
-  return {id, event, service, text, createdAt, ...defined({phase, cause, title})}
-}
-
-function toldBy(one: StoredNotification | undefined): Told | undefined {
-  if (one?.phase === undefined) return undefined
-  const {createdAt, isDoubtful = false, phase, seen = createdAt, sentAt} = one
+function lastReceived(notification: StoredNotification | undefined): Told | undefined {
+  if (notification?.phase === undefined) return undefined
+  const {createdAt, isDoubtful = false, phase, seen = createdAt, sentAt} = notification
   return {at: seen, phase, sentAt: sentAt ?? createdAt, isCertain: sentAt !== undefined && !isDoubtful}
 }
 
-/** A channel that knows of a problem also hears of its end. */
-function wantedBy({on}: Channel, due: DueMessage | undefined, told: Told | undefined): DueMessage | undefined {
+/** Applies a channel's `on` setting. A channel that subscribes to a problem also gets its recovery. */
+function wantedBy({on}: Channel, due: DueMessage | undefined, last: Told | undefined): DueMessage | undefined {
   if (due === undefined) return undefined
-  const isWanted = on.has(due.event) || (due.phase === 'ends' && (told !== undefined || on.has(due.begun)))
+  const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))
   return isWanted ? due : undefined
 }
 
-function isAlike({phase}: StoredNotification, due: DueMessage | undefined): boolean {
+function isSamePhase({phase}: StoredNotification, due: DueMessage | undefined): boolean {
   return phase === due?.phase || (phase === 'lasts' && due?.phase === 'begins')
 }

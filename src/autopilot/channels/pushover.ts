@@ -5,6 +5,8 @@ import {post} from './post.js'
 const SERVER = 'https://api.pushover.net/1/messages.json'
 const MAX_TITLE = 250
 const MAX_TEXT = 1024
+/** Pushover priority 1 makes a sound even during quiet hours, and -1 never makes a sound. */
+const PRIORITIES = {critical: 1, warning: 0, info: -1}
 
 export const pushover = channelKind({
   type: 'pushover',
@@ -13,14 +15,13 @@ export const pushover = channelKind({
     user: requiredSecret('Pushover user key or group key.'),
     token: requiredSecret('API token of your Pushover application.'),
   },
-  // Problems are sent with high priority, which makes a sound even in quiet hours.
-  send: ({token, user}, {problem, text, title, url}) =>
+  send: ({token, user}, {severity, text, title, url}) =>
     post(SERVER, {
       token,
       user,
       title: cut(title, MAX_TITLE),
       message: cut(text, MAX_TEXT),
-      priority: problem ? 1 : 0,
+      priority: PRIORITIES[severity],
       ...(url !== undefined && {url}),
     }),
 })

@@ -14,7 +14,7 @@ export const telegram = channelKind({
     url: requiredSecret('Bot API URL that includes the bot token: `https://api.telegram.org/botTOKEN/sendMessage`.'),
     chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
   },
-  send({chat_id: chat, url}, {id, text, title, url: link}) {
+  send({chat_id: chat, url}, {id, severity, text, title, url: link}) {
     const literal = cut(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
     // Names and outputs of others may contain mentions and links, which Telegram leaves alone only in a code block.
     const entities = [{type: 'pre', offset: 0, length: literal.length}]
@@ -24,6 +24,7 @@ export const telegram = channelKind({
         chat_id: String(chat),
         text: link === undefined ? literal : `${literal}\n${link}`,
         entities,
+        disable_notification: severity === 'info',
         link_preview_options: {is_disabled: true},
       },
       {'Idempotency-Key': id},

@@ -22,6 +22,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {Autopilot, type FolderUse} from '../autopilot.js'
 import {Catalog} from '../catalog/catalog.js'
+import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {BuiltInDrivers} from '../destinations/list.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
@@ -433,7 +434,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Sends waiting notifications. A failure causes only a warning, so the exit code of the command stays the same. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
-    if (this.#outage !== undefined) outbox.queue('disk_space_warning', 'state of the autopilot', this.#outage)
+    if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
     const kept = this.#outage === undefined ? '; they are kept for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver())
       await this.warning(`cannot send messages to ${channel}: ${reason}${kept}`)

@@ -6,9 +6,10 @@ import type {Channel} from '../settings/settings.js'
 
 /** Sends a test message to a channel. */
 export async function sendTestMessage(channel: Channel, programs: Programs): Promise<Result<void, Failure>> {
+  // The test uses normal priority, because a low-priority message would arrive without a sound.
   const text = 'This is a test message of homelab.'
   const sent = await channel.send(
-    {id: randomUUID(), title: 'Test message', text, problem: false, notifications: []},
+    {id: randomUUID(), title: 'Test message', text, severity: 'warning', problem: false, notifications: []},
     programs,
   )
   return sent.mapErr((failed) => ({...failed, message: `cannot send to ${channel.name}: ${failed.message}`}))

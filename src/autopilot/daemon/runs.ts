@@ -12,6 +12,7 @@ import type {RunResult} from '../runs/service-runs.js'
 import {checkNotPaused} from '../state/pause.js'
 import type {Run, Step} from '../state/state.js'
 import {ASKED, isAsked, isContinued, PARALLEL, runsOf, type Runs} from './kinds.js'
+import {weeklySummary} from './summary.js'
 
 /** Work that is done on a schedule. */
 interface Job {
@@ -59,7 +60,7 @@ export class DaemonRuns {
 
   /** The jobs of the present settings. */
   get jobs(): readonly Job[] {
-    const {backup, clusterExport, restoreTests, services, updates} = this.autopilot.settings
+    const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = this.autopilot.settings
     const saved = services.filter((service) => service.backup)
     const updated = services.filter(({update}) => update !== undefined)
     const exportJob: Job = {
@@ -107,7 +108,18 @@ export class DaemonRuns {
               },
             },
           ]),
+      ...(summarySchedule === undefined ? [] : [this.summaryJob(summarySchedule)]),
     ]
+  }
+
+  /** The summary is queued in the transaction that marks the job as done, so a restart can neither repeat nor lose it. */
+  private summaryJob(schedule: string): Job {
+    const outbox = this.autopilot.part(Outbox)
+    const begin = () => {
+      outbox.queue(weeklySummary(this.autopilot))
+      return async () => void (await outbox.deliver())
+    }
+    return {name: 'summary', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
   }
 
   /** Fails with `locked` while a deployment waits for the running jobs. Jobs that become due meanwhile start afterwards. */

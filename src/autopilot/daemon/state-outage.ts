@@ -1,4 +1,5 @@
 import type {Autopilot} from '../autopilot.js'
+import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 
 /** Brings a daemon whose state is in memory back to the database file, and sends one alert per outage. */
@@ -37,9 +38,7 @@ export class StateOutage {
       ? 'Backups and checks continue, but updates wait and old backups are kept'
       : 'The state database works again'
     const text = `${this.#unreported}. ${impact}. Check the free space and permissions of its folder`
-    const isSent = await this.autopilot
-      .part(Outbox)
-      .sendUnrecorded('disk_space_warning', 'state of the autopilot', text)
+    const isSent = await this.autopilot.part(Outbox).sendUnrecorded(stateAlert(text))
     if (isSent) this.#unreported = undefined
   }
 }

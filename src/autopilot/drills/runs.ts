@@ -5,7 +5,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Step} from '../state/state.js'
 import {limitOf, RestoreTests, type RestoreTestResult} from '../restore-tests/runs.js'
-import {failureText, Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {Runs, type Notice, type RunOptions} from '../runs/service-runs.js'
 
 export interface DrillOptions extends RunOptions {
   /** Asks the user to carry out a manual drill step. */
@@ -78,7 +78,7 @@ export class Drills extends Runs<Target, Practised, DrillOptions> {
 
   protected notice(result: Result<Practised, Failure>): Notice | undefined {
     return result.isErr() && this.autopilot.settings.restoreTests.onFailure
-      ? {event: 'restore_test_failed', text: failureText(result.error)}
+      ? {event: 'restore_test_failed', failure: result.error}
       : undefined
   }
 

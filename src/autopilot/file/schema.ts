@@ -368,11 +368,10 @@ const monitoring = z.strictObject({
 const event = titled('event', z.enum([...Object.keys(EVENT_GROUPS), ...EVENT_NAMES]))
 const channelBase = {
   name: optional(text, 'Name of the notification channel. Default: the value of `type`.'),
-  on: optional(
-    z.union([event, z.array(event)]),
-    'Events or event groups to send through this notification channel.',
+  on: optional(z.union([event, z.array(event)]), 'Events or event groups to send through this notification channel.', [
     'failure',
-  ),
+    'summary',
+  ]),
 }
 
 /** Returns the config keys of a notification channel type. */
@@ -562,7 +561,15 @@ export const serviceSchema = service
 const listOf = <T extends z.ZodMiniType>(item: T) => z.nullable(z.array(item))
 
 const dashboard = z.strictObject({
-  url: described(webAddress, 'URL at which you open the dashboard. Notifications link to the dashboard URL.'),
+  url: described(
+    webAddress,
+    'URL at which you open the dashboard. Notifications link to this URL instead of the address that the daemon listens on.',
+  ),
+})
+
+const summary = z.strictObject({
+  enabled: optional(z.boolean(), 'Set to `false` to turn the weekly summary off.', true),
+  schedule: optional(schedule, 'Schedule on which the daemon sends the summary of the last seven days.', 'sun 18:00'),
 })
 
 const someGuests = z.union([z.boolean(), z.array(text)])
@@ -642,6 +649,7 @@ const common = {
   ),
   updates: optional(updates, 'Schedule and mode for the updates of all services.'),
   notifications: optional(listOf(channel), 'Notification channels that receive alerts.'),
+  summary: optional(summary, 'Weekly notification that lists backups, copies, restore tests and open problems.'),
   guests: optional(
     z.literal('all'),
     'Set `guests: all` to have the autopilot manage every VM and container, including guests that you create later. With `guests: all`, guests that are also listed under `services` keep their own settings.',

@@ -125,6 +125,7 @@ export function autopilotSettings(
       securityMinAgeMs: durationMs(updates?.security_min_age, 0),
     },
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
+    ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),
     cooldownMs: durationMs(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
     channels: named(raw.notifications ?? []).map(([name, channel]) => channelOf(name, channel, reading)),
     ...(raw.guests !== undefined && {guests: {listed, isLeftOut: leftOut(raw.except)}}),
@@ -454,7 +455,7 @@ function named(channels: readonly RawChannel[]): [string, RawChannel][] {
 
 function channelOf(
   name: string,
-  {name: _, on: events = 'failure', type, ...settings}: RawChannel,
+  {name: _, on: events = ['failure', 'summary'], type, ...settings}: RawChannel,
   reading: Reading,
 ): Channel {
   const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))

@@ -9,7 +9,7 @@ import type {Async} from '../catalog/payload.js'
 import type {Label, Receipt} from '../catalog/records.js'
 import {findingStatus, type FindingStatus} from '../catalog/status.js'
 import {addressOf} from '../programs/program.js'
-import {failureText, ServiceRuns, type Notice, type RunResult} from '../runs/service-runs.js'
+import {ServiceRuns, type Notice, type RunResult} from '../runs/service-runs.js'
 import {leftOutText, type Component} from '../settings/component.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, primaryTarget, type Target} from '../settings/target.js'
@@ -92,7 +92,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
   }
 
   protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {
-    if (result.isErr()) return {event: 'backup_failed', text: failureText(result.error)}
+    if (result.isErr()) return {event: 'backup_failed', failure: result.error}
     const {leftOut = [], sizeBytes, warnings = []} = result.value
     const lines = [
       `backed up: ${formatSize(sizeBytes)}`,

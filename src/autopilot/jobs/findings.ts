@@ -6,7 +6,6 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {momentsIn} from '../../domain/time/zone.js'
 import type {Autopilot} from '../autopilot.js'
 import {
-  adviceFor,
   ALL_SERVICES,
   canAcknowledge,
   holdExpiry,
@@ -18,49 +17,31 @@ import {
 import type {Finding, FindingDraft, FindingKind} from '../catalog/records.js'
 import {targetStatus} from '../catalog/target-status.js'
 import {assess} from '../catalog/verdict.js'
+import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../settings/target.js'
 import {Outbox} from '../channels/outbox.js'
-import type {NotificationEvent} from '../settings/notification.js'
-import {CLUSTER_EXPORT, PRIMARY, primaryTarget, targetsOf, type Target} from '../settings/target.js'
+import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
 
 /** The kinds of findings that are derived from the replicas of a target. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
-
-/** The alert title for each kind of finding. A title must make sense on its own, on a lock screen. */
-const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
-  'access-missing': () => 'the autopilot must be deployed again',
-  'backup-too-old': (noun) => `no recent ${noun}`,
-  'component-empty': () => 'backup may be incomplete',
-  'component-excluded': () => 'backup is incomplete',
-  'component-missing': () => 'data no longer backed up',
-  'component-problem': () => 'backup is incomplete',
-  'data-uncovered': () => 'Docker data is not backed up',
-  'export-failed': () => 'cluster configuration is not exported',
-  'files-corrupted': () => 'files may be corrupted',
-  'files-lost': () => 'files deleted or overwritten',
-  'guest-replaced': () => 'guest was replaced',
-  'history-deleted': (noun) => `${plural(noun)} were deleted`,
-  'low-space': () => 'not enough space',
-  'not-immutable': () => 'copies are not protected from deletion',
-  'not-restorable': () => 'guests cannot be restored with the current credentials',
-  'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
-  'replica-damaged': (noun) => `damaged ${noun}`,
-  'rows-lost': () => 'database lost most of its rows',
-  'shared-disk': () => 'copies are not on a separate disk',
-  'size-dropped': () => 'backup is much smaller',
-  'source-warning': () => 'backup finished with a warning',
-}
 
 /** Records the result of a check: alerts once for each new finding, and once when a problem is resolved. */
 export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
   const {catalog, state} = autopilot
   state.transaction(() => {
     for (const finding of current) catalog.saveFinding(finding)
-    for (const finding of opened) if (finding.acknowledgedAt === undefined) alert(autopilot, finding)
+    const outbox = autopilot.part(Outbox)
+    for (const finding of opened)
+      if (finding.acknowledgedAt === undefined) outbox.queue(findingAlert(autopilot, finding))
     for (const finding of resolved) {
       catalog.forgetFinding(finding)
-      const outbox = autopilot.part(Outbox)
       const isAwaited = finding.severity === 'problem' && finding.acknowledgedAt === undefined
-      if (isAwaited) outbox.queue('service_recovered', nameOf(finding), 'the problem is resolved', subjectOf(finding))
+      if (isAwaited)
+        outbox.queue({
+          event: 'service_recovered',
+          name: nameOf(finding),
+          body: 'the problem is resolved',
+          ...subjectOf(finding),
+        })
       else outbox.dismiss(subjectOf(finding))
     }
   })
@@ -308,36 +289,10 @@ function expireHolds(autopilot: Autopilot): void {
       catalog.saveFinding({...finding, remindedAt: now})
       const held = counted(finding.holds?.length ?? 0, 'held backup')
       const message = `${held} will expire on ${momentsIn(settings.timeZone)(expiry)}: ${finding.message}`
-      alert(autopilot, {...finding, message}, 'held backup expires soon')
+      const reminder = findingAlert(autopilot, {...finding, message})
+      autopilot.part(Outbox).queue({...reminder, title: 'held backup expires soon', severity: 'warning'})
     }
   }
-}
-
-function alert(autopilot: Autopilot, finding: Finding, title = titleOf(finding)): void {
-  const text = [finding.message, ...adviceFor(finding)].join('\n')
-  autopilot.part(Outbox).queue(eventOf(finding), nameOf(finding), text, {...subjectOf(finding), title})
-}
-
-function titleOf({destination, kind}: Finding): string {
-  return TITLES[kind](destination === undefined ? 'backup' : 'copy')
-}
-
-function eventOf({kind, severity}: Finding): NotificationEvent {
-  if (kind === 'backup-too-old') return 'backup_stale'
-  if (kind === 'prune-failed') return 'copies_kept'
-  return severity === 'problem' ? 'backup_failed' : 'backup_notice'
-}
-
-function nameOf({destination, service}: Finding): string {
-  return [service, destination].filter(Boolean).join('@') || PRIMARY
-}
-
-/**
- * Returns the alert subject of a finding. Service names cannot contain `#`, so it never collides with the subject of a
- * backup run.
- */
-function subjectOf({id}: Finding) {
-  return {topic: 'backup', id: `#${id}`} as const
 }
 
 /** Returns the command that stores a new replica at a target. */
@@ -355,8 +310,4 @@ export function repairOnServer(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
   return `Only the server of ${name} can repair it: run restic check --read-data there, and the repairs that it suggests. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
-}
-
-function plural(noun: 'backup' | 'copy'): string {
-  return noun === 'copy' ? 'copies' : 'backups'
 }

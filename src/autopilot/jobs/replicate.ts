@@ -7,7 +7,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {Receipt, Replica} from '../catalog/records.js'
 import {assess, isUsable} from '../catalog/verdict.js'
-import {failureText, Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
+import {Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {bundleTargets, CLUSTER_EXPORT, copyTargets, primaryTarget, withExport, type Target} from '../settings/target.js'
 import type {Step} from '../state/state.js'
 import type {ServiceResult} from './backup.js'
@@ -126,7 +126,7 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
     const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
     const isReported = findings.some(({kind}) => kind === 'replica-damaged')
-    return isReported ? undefined : {event: 'backup_failed', text: failureText(result.error)}
+    return isReported ? undefined : {event: 'backup_failed', failure: result.error}
   }
 
   protected override async carryOut(

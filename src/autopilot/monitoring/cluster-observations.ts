@@ -5,7 +5,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
-import type {Observation} from '../settings/health.js'
+import type {Health, Observation} from '../settings/health.js'
 import {monitored, silenceOf, type Monitored} from '../settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
 
@@ -28,7 +28,11 @@ export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: C
 
 type ClusterObservation = Omit<Observation, 'at'>
 
-export function clusterObservations(cluster: Result<ClusterFacts, Failure>): ClusterObservation[] {
+export function clusterObservations(
+  cluster: Result<ClusterFacts, Failure>,
+  previous: ReadonlyMap<string, Health>,
+  now: number,
+): ClusterObservation[] {
   const api = {...API, event: 'service_down', dependsOn: []} as const
   return cluster.match(
     ({nodes, quorate, storages, unavailable}): ClusterObservation[] => {
@@ -55,7 +59,7 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
         ...[...away].map(([key, on]): ClusterObservation => ({
           ...monitored('storage', key),
           event: 'service_down',
-          dependsOn: [API],
+          dependsOn: [API, ...failedTogether(monitored('storage', key), nodes, previous, now)],
           problem: `not available on ${on.join(', ')}`,
         })),
         ...storages.flatMap((one): ClusterObservation[] => {
@@ -71,6 +75,28 @@ export function clusterObservations(cluster: Result<ClusterFacts, Failure>): Clu
     },
     ({message}) => [{...api, problem: silenceOf(message)}],
   )
+}
+
+/** A storage that becomes unavailable within this time after a node went offline counts as part of the node's outage. */
+const SAME_OUTAGE_MS = 5 * 60_000
+
+/**
+ * Returns the offline nodes that probably host an unavailable storage, such as a backup server that runs in a VM.
+ * Proxmox VE does not know where a network storage runs, so the only evidence is that node and storage failed together.
+ */
+function failedTogether(
+  storage: Monitored,
+  nodes: readonly ClusterNode[],
+  previous: ReadonlyMap<string, Health>,
+  now: number,
+): Monitored[] {
+  const knownCause = previous.get(storage.name)?.cause?.name
+  const offline = nodes.filter(({status}) => status === 'offline').map(({node}) => monitored('node', node))
+  return offline.filter(({name}) => {
+    const last = previous.get(name)
+    const hasJustFailed = last !== undefined && (last.state === 'up' || now - last.since < SAME_OUTAGE_MS)
+    return name === knownCause || hasJustFailed
+  })
 }
 
 const storageKey = ({node, shared, storage}: NodeStorage): string => (shared ? storage : `${node}/${storage}`)

@@ -1,4 +1,5 @@
 import type {Autopilot} from '../autopilot.js'
+import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
@@ -7,7 +8,7 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
 import {isInCluster} from '../settings/target.js'
-import {ALL_NODES} from '../settings/monitored.js'
+import {ALL_NODES, monitored} from '../settings/monitored.js'
 import {guestSelector} from '../settings/settings.js'
 
 const TIMEOUT_MS = 8000
@@ -82,17 +83,14 @@ export class Examination {
     // The most severe of each comes first.
     const current = new Map(all.filter(([id], at) => all.findIndex(([other]) => other === id) === at))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
-    for (const [id, {evidence, fix, message, subject}] of current) {
-      if (isSame(open.get(id), subject, message)) continue
-      const problem = evidence === undefined ? message : `${message} (${evidence})`
-      const text = fix === undefined ? problem : `${problem}\nTo fix it: ${fix}`
-      outbox.queue('cluster_problem', `${subject}: ${message}`, text, {id})
-    }
+    const offline = found.find(({message}) => message === 'offline')?.subject
+    for (const [id, finding] of current)
+      if (!isSame(open.get(id), finding.subject, finding.message)) outbox.queue(doctorAlert(id, finding, offline))
 
     for (const [id, name] of open) {
       const [check = ''] = id.split(' ')
       if (!current.has(id) && !unchecked.has(check) && !isHidden(check, found))
-        outbox.queue('service_recovered', name, 'it was solved', {id, topic: 'finding'})
+        outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
     }
   }
 
@@ -103,6 +101,29 @@ export class Examination {
       const [type, selector] = guestSelector(service)
       return type === guest.type && (selector === `vmid=${guest.vmid}` || selector === guest.name)
     })
+  }
+}
+
+/** The `doctor` checks that also report a problem when any node is offline. */
+const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'locks', 'quorum', 'replications'])
+
+/**
+ * Returns the alert for a `doctor` finding. If the fix is not a single `homelab` command, the next step is `doctor`, which prints it.
+ * @param offlineNode the name of a node that is offline, if there is one
+ */
+export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
+  const {check, evidence, fix = '', message, severity, subject} = finding
+  const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`)
+  const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
+  const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
+  return {
+    event: 'cluster_problem',
+    id,
+    severity: severity === 'error' ? 'critical' : severity,
+    name: `${subject}: ${message}`,
+    body: evidence === undefined ? message : `${message} (${evidence})`,
+    nextStep: step,
+    outage: isSideEffect ? monitored('node', offlineNode).name : undefined,
   }
 }
 

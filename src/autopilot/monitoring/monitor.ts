@@ -11,7 +11,7 @@ import {
   type Observation,
 } from '../settings/health.js'
 import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../settings/monitored.js'
-import type {NotificationEvent} from '../settings/notification.js'
+import type {ProblemEvent} from '../settings/notification.js'
 import {isInCluster, primaryTarget} from '../settings/target.js'
 import {isNameUnknown} from '../settings/known-guest.js'
 import {guestSelector, type ServiceChecks} from '../settings/settings.js'
@@ -28,10 +28,12 @@ import type {Autopilot} from '../autopilot.js'
 import {Checker} from '../checks/checker.js'
 import {isExternal} from '../checks/probe.js'
 import {doesAnswer, lackOfRoom} from '../state/backup-folder.js'
+import {healthStep, type Alert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 
 const UPLINK = monitored('internet')
 
+const NO_RESPONSE = 'does not answer'
 const RETRY_MS = 2000
 const UNTIL_OFF_MS = 10 * 60_000
 
@@ -129,10 +131,10 @@ export class Monitor {
     const fresh = [...checked.values()].filter((one) => !isOlder(one.checkedAt, recorded.get(one.name), timing.now()))
     records.add(fresh, timing.now(), {mayWait})
     const outbox = this.autopilot.part(Outbox)
-    for (const {event, name, since, text} of changes) {
-      const isComponentDown = event === DOWN && checked.get(name)?.kind === 'component'
-      if (fresh.some((one) => one.name === name) && recorded.get(name)?.state !== checked.get(name)?.state)
-        outbox.queue(event, name, text, {since, ...(isComponentDown && {title: 'needs attention'})})
+    for (const change of changes) {
+      const result = fresh.find(({name}) => name === change.name)
+      if (result !== undefined && recorded.get(result.name)?.state !== result.state)
+        outbox.queue(alertFor(change, result))
     }
 
     // A run may have reported what was away only between two checks.
@@ -140,7 +142,7 @@ export class Monitor {
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
-      if (open.has(name)) outbox.queue('service_recovered', name, 'it works again')
+      if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
       // What was muted because it would be off has had the time for that.
       state.messages.endMute(name, checkedAt - UNTIL_OFF_MS - failureThreshold * intervalMs)
     }
@@ -250,7 +252,7 @@ export class Monitor {
   private clusterNews(cluster: Result<ClusterFacts, Failure>, at: number): Observation[] {
     const {health} = this.autopilot
     if (cluster.isOk()) health.forget([...health.last().values()].filter((one) => isGone(one, cluster.value)))
-    return clusterObservations(cluster).map((one) => ({...one, at}))
+    return clusterObservations(cluster, health.last(), at).map((one) => ({...one, at}))
   }
 
   /** Looks whether the next backups fit into their folder. It is mentioned only if they do not, or did not before. */
@@ -264,7 +266,7 @@ export class Monitor {
       return newest === undefined ? [] : `${root}/${service.name}/${newest.receipt.id}`
     })
     const isThere = await doesAnswer(root)
-    const problem = isThere ? lackOfRoom(root, backend === 'files' ? archives : undefined) : 'does not answer'
+    const problem = isThere ? lackOfRoom(root, backend === 'files' ? archives : undefined) : NO_RESPONSE
     const folder = monitored('folder', root)
     return problem === undefined && !health.last().has(folder.name)
       ? []
@@ -272,7 +274,7 @@ export class Monitor {
   }
 
   /** Says what this process knows of itself. It is mentioned only if it is a problem, or was one before. */
-  private own(kind: MonitoredKind, key: string, event: NotificationEvent, problem: string | undefined): Observation[] {
+  private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot
     const one = monitored(kind, key)
     return problem === undefined || (problem === '' && !health.last().has(one.name))
@@ -346,6 +348,14 @@ export class Monitor {
       }
     })
   }
+}
+
+function alertFor({event, name, since, text: body}: HealthChange, subject: Monitored): Alert {
+  if (event === 'service_recovered') return {event, name, body, since}
+  const alert = {event, name, body, since, nextStep: healthStep(subject)}
+  if (subject.kind === 'folder' && body === NO_RESPONSE) return {...alert, title: 'not responding'}
+  if (subject.kind === 'heartbeat') return {...alert, severity: 'warning'}
+  return event === DOWN && subject.kind === 'component' ? {...alert, title: 'needs attention'} : alert
 }
 
 /** Adds results to those that are known, unless they are older. */

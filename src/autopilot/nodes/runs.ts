@@ -17,7 +17,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Step} from '../state/state.js'
 import {interruptedSteps} from '../runs/history.js'
-import {failureText, Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
+import {Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {isInstallable, leftTexts, updatesText} from '../updates/found.js'
 
 /** The operations of a node upgrade. Each is safe to repeat after an interruption. */
@@ -122,7 +122,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, UpgradedNode, RunOptions> 
     return result.match(
       (done): Notice | undefined =>
         done.updates.length === 0 && !done.restarted ? undefined : {event: 'update_success', text: upgradedText(done)},
-      (failed) => ({event: 'update_failed', text: failureText(failed)}),
+      (failed): Notice => ({event: 'update_failed', failure: failed}),
     )
   }
 

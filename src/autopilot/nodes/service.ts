@@ -202,7 +202,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const info = this.pve.repository(NodeInfoRepository)
     const known = await ResultAsync.combine([info.packageSources(node), info.subscription(node)] as const)
     const [finding] = known.match(
-      ([sources, subscription]) => updateFindings([{node, sources, subscription}]),
+      ([{sources}, subscription]) => updateFindings([{node, sources, subscription}]),
       () => [],
     )
     return finding?.fix === undefined ? hint : `To use the repository without a subscription: ${finding.fix}`

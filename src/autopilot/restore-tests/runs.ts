@@ -8,7 +8,7 @@ import type {TestGuest} from '../catalog/restorer.js'
 import {UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isNotTestable, NOT_TESTABLE_PREFIX, notTestable} from '../catalog/test-outcome.js'
 import {chooseBackup, openBackup} from '../jobs/backups.js'
-import {failureText, ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {ServiceRuns, type Notice, type RunOptions} from '../runs/service-runs.js'
 import {isAway} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {copyTargets, type Target} from '../settings/target.js'
@@ -160,7 +160,7 @@ export class RestoreTests extends ServiceRuns<RestoreTestResult, RunOptions> {
   protected notice(result: Result<RestoreTestResult, Failure>): Notice | undefined {
     const {onFailure, onSuccess} = this.autopilot.settings.restoreTests
     if (result.isErr() && isObstacle(result.error)) return undefined
-    if (result.isErr()) return onFailure ? {event: 'restore_test_failed', text: failureText(result.error)} : undefined
+    if (result.isErr()) return onFailure ? {event: 'restore_test_failed', failure: result.error} : undefined
     const {backup, warnings = []} = result.value
     const text = [`${backup} ${testOutcome(result.value)}`, ...warnings].join('\n')
     return onSuccess ? {event: 'restore_test_success', text} : undefined

@@ -1,7 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import type {HealthChange} from '../settings/health.js'
-import {monitored, silenceOf} from '../settings/monitored.js'
-import type {NotificationEvent, Topic} from '../settings/notification.js'
+import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
 import {isAway, newRunId, outcomeOf, type Outcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
@@ -11,7 +9,9 @@ import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
+import {describeFailure, nextStep} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
+import {outageBehind, reportedOutage} from './outages.js'
 
 export interface RunOptions {
   readonly parallel: number
@@ -32,11 +32,10 @@ export interface RunResult<T> {
   readonly results: readonly TargetResult<T>[]
 }
 
-/** The notification to send about the result of a step. */
-export interface Notice {
-  readonly event: NotificationEvent
-  readonly text: string
-}
+/** The alert for the result of a run step. The run adds the name of the service and, for a problem, the next step. */
+export type Notice =
+  | {readonly event: GoodNewsEvent; readonly text: string}
+  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
 
 /**
  * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
@@ -81,7 +80,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     state.transaction(() => {
       // Steps that stayed blocked by another run's lock have sent no alert yet, so send it now.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
-        if (result?.['isReported'] !== true) this.notify(service, failure('locked', String(result?.['message'])))
+        if (result?.['isReported'] !== true)
+          this.notifyMissed(run, service, failure('locked', String(result?.['message'])))
       state.addRun(run, this.kind, names, settings.file)
       state.lock(run, runLockName(run))
     })
@@ -113,7 +113,7 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
   protected async carryOut(run: string, targets: readonly Target[], options: Options): Promise<RunResult<T>> {
     const {state} = this.autopilot
     state.lock(run, runLockName(run))
-    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, outageOf(step)?.name]))
+    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
     const results = await fanOut(
       targets,
       ({name}) => name,
@@ -132,8 +132,8 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
       // outage.
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
-        const text = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
-        this.autopilot.part(Outbox).queue('service_recovered', name, text)
+        const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
+        this.autopilot.part(Outbox).queue({event: 'service_recovered', name, body})
       }
 
       if (steps.every((step) => !isOpen(step))) state.endRun(run)
@@ -161,30 +161,27 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
-    const next = isScheduled
-      ? 'The autopilot keeps retrying until the next scheduled run'
-      : `To retry: homelab autopilot resume ${run}`
+    const retry = nextStep('To retry', 'autopilot', 'resume', run)
+    const next = isScheduled ? 'The autopilot keeps retrying until the next scheduled run' : retry
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
-      const cause = outageOf(step)?.name ?? String(message)
+      const cause = reportedOutage(step)?.name ?? String(message)
       if (isReported !== true && kind !== 'locked') causes.set(cause, [...(causes.get(cause) ?? []), step])
     }
 
     for (const missed of causes.values()) {
       const names = missed.map(({service}) => service)
       const {hint = '', message = ''} = missed[0]?.result ?? {}
-      const outage = missed[0] && outageOf(missed[0])
-      if (outage !== undefined) {
-        const remedy = isScheduled
-          ? 'The autopilot retries them automatically.'
-          : `To retry them: homelab autopilot resume ${run}`
-        const effect = `Missed ${this.kind}s: ${names.join(', ')}. ${remedy}`
-        this.autopilot.part(Outbox).queue(outage.event, outage.name, outage.text, {effect})
+      const alert = missed[0] && reportedOutage(missed[0])
+      if (alert !== undefined) {
+        const impact = `Missed ${this.kind}s: ${names.join(', ')}.${isScheduled ? ' The autopilot retries them automatically.' : ''}`
+        const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
+        this.autopilot.part(Outbox).queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
       } else {
         // Use the same text for every service, so that the notifications are merged into one.
         const failed = failure('unreachable', String(message), {hint: [hint, next].filter(Boolean).join('\n')})
-        for (const name of names) this.notify(name, failed)
+        for (const name of names) this.notifyMissed(run, name, failed)
       }
 
       for (const {result, service} of missed)
@@ -192,9 +189,17 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
     }
   }
 
-  private notify(name: string, failed: Failure): void {
+  private notifyMissed(run: string, name: string, failed: Failure): void {
     const notice = this.alertsByAge ? undefined : this.notice(err(failed), name)
-    if (notice !== undefined) this.autopilot.part(Outbox).queue(notice.event, name, notice.text)
+    if (notice !== undefined) this.queueAlert(run, name, notice)
+  }
+
+  private queueAlert(run: string, name: string, notice: Notice): void {
+    const outbox = this.autopilot.part(Outbox)
+    if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
+    const details = nextStep('To see more', 'autopilot', 'runs', run)
+    const outage = outageBehind(this.autopilot, this.autopilot.state.step(run, name))
+    outbox.queue({event: notice.event, name, outage, ...describeFailure(notice.failure, details)})
   }
 
   private async step(run: string, target: Target, options: Options): Promise<Result<T, Failure>> {
@@ -246,15 +251,20 @@ export abstract class Runs<Target extends {readonly name: string}, T extends obj
         // A step with recorded progress never counts as missed, because a retry would start it from scratch.
         const isMissed = this.canRepeat && isAway(result.error) && progress?.['phase'] === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
-        const {dependency, node, reason} = details ?? {}
-        state.endStep(run, name, outcome, defined({...progress, kind, message, hint, reason, node, dependency}))
+        const {dependency, node, reason, storage} = details ?? {}
+        state.endStep(
+          run,
+          name,
+          outcome,
+          defined({...progress, kind, message, hint, reason, node, storage, dependency}),
+        )
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
       }
 
       const outbox = this.autopilot.part(Outbox)
-      if (notice !== undefined) outbox.queue(notice.event, name, notice.text)
+      if (notice !== undefined) this.queueAlert(run, name, notice)
       else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name))
-        outbox.queue('service_recovered', name, `the last ${this.kind} succeeded`, {topic})
+        outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
     })
     return result.mapErr((failed) => ({
       ...failed,
@@ -294,21 +304,6 @@ function isOpen({outcome, state}: Step): boolean {
 
 function missedIn(steps: readonly Step[]): Step[] {
   return steps.filter(({outcome}) => outcome === 'missed')
-}
-
-/**
- * Returns the outage that made a step miss its run, if monitoring also reports that outage: an unreachable cluster,
- * lost quorum, an offline node, or a failed dependency.
- */
-function outageOf({result = {}}: Step): Pick<HealthChange, 'event' | 'name' | 'text'> | undefined {
-  const {dependency, kind, message, node, reason} = result
-  if (typeof dependency === 'string') return {event: 'service_down', name: dependency, text: String(message)}
-  if (reason === 'not-connected' || reason === 'lost')
-    return {event: 'service_down', name: monitored('api').name, text: silenceOf(String(message))}
-  if (kind === 'no-quorum')
-    return {event: 'quorum_lost', name: monitored('quorum').name, text: 'the cluster has no quorum'}
-  if (kind !== 'node-offline' || typeof node !== 'string') return undefined
-  return {event: 'node_down', name: monitored('node', node).name, text: `${node} is offline`}
 }
 
 /** The alert topic under which failures of each run kind are reported. */

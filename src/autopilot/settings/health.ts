@@ -4,7 +4,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {CANNOT_CHECK} from './health-check.js'
 import {monitored, SPACE, type Monitored} from './monitored.js'
-import type {NotificationEvent} from './notification.js'
+import type {ProblemEvent} from './notification.js'
 
 /**
  * The health of a monitored item. `failing`: checks fail, but not yet often enough to count as down. `unreachable`: a
@@ -29,7 +29,7 @@ export interface Health extends Monitored {
 /** The result of one health check. */
 export interface Observation extends Monitored {
   /** Event that is reported when the service goes down. */
-  readonly event: NotificationEvent
+  readonly event: ProblemEvent
   readonly dependsOn: readonly Monitored[]
   /** When the check began, or when the cluster list that it used was fetched, in ms since 1970. */
   readonly at: number
@@ -46,7 +46,7 @@ export interface HealthRules {
 }
 
 export interface HealthChange {
-  readonly event: NotificationEvent
+  readonly event: ProblemEvent | 'service_recovered'
   readonly name: string
   readonly text: string
   readonly since: number
@@ -120,7 +120,7 @@ const MAX_NAMED = 10
 const TOGETHER_MS = 60_000
 
 function changeOf(
-  event: NotificationEvent,
+  event: ProblemEvent,
   current: Health | undefined,
   before: ReadonlyMap<string, Health>,
   all: ReadonlyMap<string, Health>,

@@ -1,124 +1,157 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {counted, trimmedLines} from '../../domain/text/lines.js'
 
-/** What a problem is about. A service can have one of each. */
+/** The category of a problem. A service can have one open problem per topic. */
 export type Topic = 'backup' | 'channel' | 'finding' | 'health' | 'restore-test' | 'update'
 
+/** Alert severities, highest first. `critical` is for outages and threats to data, and `info` for alerts that need no action. */
+const SEVERITIES = ['critical', 'warning', 'info'] as const
+export type Severity = (typeof SEVERITIES)[number]
+
+/** The last line of an alert: a purpose and a single `homelab` command. Create a next step with `nextStep` or `splitAdvice`. */
+export type NextStep = string & {readonly brand: 'NextStep'}
+
 interface EventKind {
-  /** True for the events of the group `failure`. */
-  readonly problem: boolean
+  /** The default severity of alerts with this event. */
+  readonly severity: Severity
   readonly title: string
-  /** The problem that begins with the event, or ends with it. Other events are news. */
+  /** The topic of the problem that the event opens or resolves. An event without a topic is a one-time announcement. */
   readonly topic?: Topic
+  /** True if the event resolves an open problem. */
   readonly isEnd?: true
 }
 
 /** The events that cause notifications. */
 export const EVENTS = {
-  backup_success: {problem: false, title: 'backed up', topic: 'backup', isEnd: true},
-  backup_failed: {problem: true, title: 'backup failed', topic: 'backup'},
-  backup_stale: {problem: true, title: 'no recent backup', topic: 'backup'},
-  backup_notice: {problem: true, title: 'please review', topic: 'backup'},
-  copies_kept: {problem: true, title: 'old backups not deleted', topic: 'backup'},
-  update_available: {problem: false, title: 'update available'},
-  update_success: {problem: false, title: 'updated', topic: 'update', isEnd: true},
-  update_failed: {problem: true, title: 'update failed', topic: 'update'},
-  rollback_executed: {problem: true, title: 'rolled back'},
-  service_down: {problem: true, title: 'down', topic: 'health'},
-  check_failed: {problem: true, title: 'cannot be checked', topic: 'health'},
-  service_recovered: {problem: true, title: 'recovered', topic: 'health', isEnd: true},
-  external_access_failed: {problem: true, title: 'not reachable from outside', topic: 'health'},
-  disk_space_warning: {problem: true, title: 'almost full', topic: 'health'},
-  quorum_lost: {problem: true, title: 'lost', topic: 'health'},
-  node_down: {problem: true, title: 'down', topic: 'health'},
-  file_not_used: {problem: true, title: 'changed, but not used', topic: 'health'},
-  /** Its name says everything. */
-  cluster_problem: {problem: true, title: '', topic: 'finding'},
-  channel_failed: {problem: true, title: 'gets no messages', topic: 'channel'},
-  restore_test_success: {problem: false, title: 'restore tested', topic: 'restore-test', isEnd: true},
-  restore_test_failed: {problem: true, title: 'restore test failed', topic: 'restore-test'},
+  backup_success: {severity: 'info', title: 'backed up', topic: 'backup', isEnd: true},
+  backup_failed: {severity: 'warning', title: 'backup failed', topic: 'backup'},
+  backup_stale: {severity: 'critical', title: 'no recent backup', topic: 'backup'},
+  backup_notice: {severity: 'warning', title: 'please review', topic: 'backup'},
+  copies_kept: {severity: 'warning', title: 'old backups not deleted', topic: 'backup'},
+  update_available: {severity: 'info', title: 'update available'},
+  update_success: {severity: 'info', title: 'updated', topic: 'update', isEnd: true},
+  update_failed: {severity: 'warning', title: 'update failed', topic: 'update'},
+  rollback_executed: {severity: 'warning', title: 'rolled back'},
+  service_down: {severity: 'critical', title: 'down', topic: 'health'},
+  check_failed: {severity: 'warning', title: 'cannot be checked', topic: 'health'},
+  service_recovered: {severity: 'info', title: 'recovered', topic: 'health', isEnd: true},
+  external_access_failed: {severity: 'critical', title: 'not reachable from outside', topic: 'health'},
+  disk_space_warning: {severity: 'warning', title: 'almost full', topic: 'health'},
+  quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
+  node_down: {severity: 'critical', title: 'down', topic: 'health'},
+  file_not_used: {severity: 'warning', title: 'changes not applied', topic: 'health'},
+  /** The name of a `doctor` finding is already a complete title. */
+  cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
+  channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
+  restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
+  restore_test_failed: {severity: 'critical', title: 'restore test failed', topic: 'restore-test'},
+  summary: {severity: 'info', title: ''},
 } as const satisfies Readonly<Record<string, EventKind>>
 
-/** What people should know if the autopilot file has no channel. */
+/** The warning for a config file without a notification channel. */
 export const NO_CHANNEL =
-  'nobody will hear of problems, because the autopilot file has no channel for messages; add one to notifications, e.g. {type: ntfy, url: "https://ntfy.sh/my-lab"}'
+  'no alerts are sent, because the config file has no notification channel. To add one: homelab autopilot add alert'
 
 export type NotificationEvent = keyof typeof EVENTS
+export type GoodNewsEvent = {
+  [Event in NotificationEvent]: (typeof EVENTS)[Event]['severity'] extends 'info' ? Event : never
+}[NotificationEvent]
+export type ProblemEvent = Exclude<NotificationEvent, GoodNewsEvent>
 export const EVENT_NAMES = Object.keys(EVENTS) as NotificationEvent[]
 
 export function kindOfEvent(event: NotificationEvent): EventKind {
   return EVENTS[event]
 }
 
-/** Names for groups of events, which can be used in the setting `on` of a channel. */
+/** True for the events of the group `failure`: problems and their recoveries. */
+export function isFailureEvent(event: NotificationEvent): boolean {
+  return EVENTS[event].severity !== 'info' || event === 'service_recovered'
+}
+
+/** Groups of events for the `on` setting of a notification channel. */
 export const EVENT_GROUPS = dictionary<readonly NotificationEvent[]>({
   all: EVENT_NAMES,
-  failure: EVENT_NAMES.filter((event) => EVENTS[event].problem),
-  success: EVENT_NAMES.filter((event) => !EVENTS[event].problem),
+  failure: EVENT_NAMES.filter((event) => isFailureEvent(event)),
+  success: EVENT_NAMES.filter((event) => !isFailureEvent(event)),
 })
 
-/** What a message says of a problem. `unstable`: it begins and ends all the time. */
+/** The stage of a problem that a notification reports. `lasts` is a reminder, and `unstable` means that the problem keeps returning. */
 export type Phase = 'begins' | 'ends' | 'lasts' | 'unstable'
 
-/** A notification that is stored until it has been sent. */
+/** One alert for one notification channel. Webhooks, commands and plugins receive these fields as JSON. */
 export interface Notification {
-  /** Id that stays the same in each attempt, so that receivers can recognise repeated messages. */
+  /** Stays the same in every delivery attempt, so that receivers can ignore duplicates. */
   readonly id: string
   readonly event: NotificationEvent
+  readonly severity: Severity
+  /** The service, node or other subject of the alert. */
   readonly service: string
+  /** The complete body of the alert with its line breaks, including the next step. */
   readonly text: string
-  /** Replaces the title of the event. */
+  /** A copy of the last line of `text`, if that line is a next step. */
+  readonly nextStep?: string
+  /** Replaces the title of the event. `titleOf` returns the complete title. */
   readonly title?: string
-  /** ms since 1970 */
+  /** Creation time in ms since 1970. */
   readonly createdAt: number
-  /** Absent for news. */
+  /** Absent for one-time announcements, such as available updates. */
   readonly phase?: Phase
-  /** Notifications of the same phase with the same cause become one message. */
+  /** Notifications with the same phase, event and cause are sent as one message. */
   readonly cause?: string
 }
 
-/** A message with one or several notifications. */
+/** The message that a notification channel sends. A message combines one or more notifications. */
 export interface Message {
   readonly id: string
   readonly title: string
   readonly text: string
+  /** The highest severity of the notifications. Channels derive their priority from this field. */
+  readonly severity: Severity
+  /** True if a notification has an event of the group `failure`, which includes recoveries. */
   readonly problem: boolean
   readonly notifications: readonly Notification[]
-  /** Page of the dashboard about it. */
+  /** Link to the dashboard page of the service, or to the overview. */
   readonly url?: string
 }
 
-/** Returns notifications by what they have in common, e.g. the backups of all services that a cluster without an answer has prevented. */
+/** Returns the highest of the severities, or `info` for an empty list. */
+export function highestSeverity(severities: readonly Severity[]): Severity {
+  return SEVERITIES.find((severity) => severities.includes(severity)) ?? 'info'
+}
+
+/** Groups notifications by their cause, such as all backups that failed because the same disk was full. */
 export function byCause<N extends Notification>(notifications: readonly N[]): N[][] {
   const groups = new Map<string, N[]>()
-  for (const one of notifications) {
-    const key = one.cause === undefined ? one.id : `${one.phase} ${one.event} ${one.cause}`
-    groups.set(key, [...(groups.get(key) ?? []), one])
+  for (const notification of notifications) {
+    const {cause, event, id, phase} = notification
+    const key = cause === undefined ? id : `${phase} ${event} ${cause}`
+    groups.set(key, [...(groups.get(key) ?? []), notification])
   }
 
   return [...groups.values()]
 }
 
-/** Returns a message for one cause, or a digest of several. */
+/** Combines notifications into a message. With several causes, the message is a digest that is titled after its most severe alert. */
 export function messageOf(id: string, notifications: readonly Notification[], timeText = isoTime): Message {
-  const problem = notifications.some(({event}) => EVENTS[event].problem)
-  const parts = byCause(notifications).map((group) => ({title: titleOf(group), text: textOf(group), group}))
-  const [first] = parts
-  const problems = parts.filter(({group}) => group.some(({event}) => EVENTS[event].problem)).length
-  const isOne = parts.length === 1 && first !== undefined
-  const title = isOne ? first.title : `${parts.length} messages, ${problems} about problems`
-  const lines = parts.map((part) =>
-    isOne ? part.text : `${timeText(part.group[0]?.createdAt ?? 0)} ${part.title}: ${part.text}`,
-  )
-  return {id, title: visible(title), text: visible(lines.join('\n')), problem, notifications}
+  const severity = highestSeverity(notifications.map((notification) => notification.severity))
+  const problem = notifications.some(({event}) => isFailureEvent(event))
+  const groups = byCause(notifications)
+  const lead = groups.find((group) => group.some((notification) => notification.severity === severity)) ?? []
+  const isDigest = groups.length > 1
+  const entry = (group: readonly Notification[]): string =>
+    `${timeText(group[0]?.createdAt ?? 0)} ${titleOf(group)}: ${textOf(group)}`
+  const title = isDigest ? `${titleOf(lead)}, and ${counted(groups.length - 1, 'other alert')}` : titleOf(lead)
+  const text = isDigest ? groups.map((group) => entry(group)).join('\n\n') : textOf(lead)
+  return {id, title: visible(title), text: visible(text), severity, problem, notifications}
 }
 
 const isoTime = (time: number): string => `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')}Z`
 
-/** Removes control characters, invisible ones that e.g. change the direction of writing, and halves of characters. */
+/** Replaces control characters, invisible formatting characters and lone surrogates with spaces. Line breaks are kept. */
 const visible = (text: string): string => text.replaceAll(/(?!\n)[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, ' ')
 
-function titleOf(group: readonly Notification[]): string {
+/** Returns the complete title of notifications with the same cause, such as `db and 2 others: backup failed`. */
+export function titleOf(group: readonly Notification[]): string {
   const [first] = group
   if (first === undefined) return ''
   const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
@@ -129,12 +162,19 @@ function titleOf(group: readonly Notification[]): string {
 
 const MAX_NAMED = 20
 
-/** Returns the text of a notification; of several, the lines that all of them have, and the names. */
+/** Joins names with commas. A long list is cut off, and ends with the number of omitted names. */
+export function nameList(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
+  return `${names.slice(0, MAX_NAMED).join(', ')}${more}`
+}
+
+/** Returns the body for notifications with the same cause: their shared lines, the affected names and the first next step. */
 function textOf(group: readonly Notification[]): string {
   const [first, ...others] = group
   if (first === undefined || others.length === 0) return first?.text ?? ''
-  const common = trimmedLines(first.text).filter((line) => others.every(({text}) => text.includes(line)))
-  const names = group.map(({service}) => service)
-  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
-  return [...common, `This concerns ${names.slice(0, MAX_NAMED).join(', ')}${more}.`].join('\n')
+  const shared = trimmedLines(first.text).filter(
+    (line) => line !== first.nextStep && others.every(({text}) => text.includes(line)),
+  )
+  const affected = `Affected: ${nameList(group.map(({service}) => service))}`
+  return [...shared, affected, first.nextStep ?? []].flat().join('\n')
 }

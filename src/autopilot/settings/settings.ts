@@ -264,6 +264,8 @@ export interface AutopilotSettings {
   readonly heartbeat?: string
   /** URL of the dashboard for links in alerts, without a trailing slash. */
   readonly dashboardUrl?: string
+  /** When the daemon sends the weekly summary. Absent if the summary is turned off. */
+  readonly summarySchedule?: string
   /**
    * Set with `guests: all`. Holds the services that the config file lists, and a test for the guests that `except`
    * excludes.

@@ -105,6 +105,8 @@ const MIGRATIONS = [
    create index results_by_period on results (time / 600000, health, time, response_ms);`,
   `create table sightings (service text primary key, seen text not null) strict;`,
   `alter table daemons add column dashboard text;`,
+  `alter table outbox add column severity text;
+   alter table outbox add column next_step text;`,
 ]
 
 const HOUR_MS = 3_600_000

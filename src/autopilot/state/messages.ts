@@ -3,6 +3,7 @@ import {
   type Notification,
   type NotificationEvent,
   type Phase,
+  type Severity,
   type Topic,
 } from '../settings/notification.js'
 import {defined} from '../../domain/defined.js'
@@ -34,6 +35,11 @@ export interface Turn {
   readonly since?: number
   /** The impact of the problem, such as missed backups, shown in every alert about it. */
   readonly effect?: string
+  /** Replaces the severity of the event. */
+  readonly severity?: Severity
+  readonly nextStep?: string
+  /** The name of the outage that caused the problem, such as `node pve2`. */
+  readonly outage?: string
 }
 
 /** The subject of a series of alerts, identified by topic and name, such as `health web` or `backup web`. */
@@ -124,13 +130,14 @@ export class Messages {
    * state change it covers.
    */
   add(
-    {cause, createdAt, event, id, phase, service, text, title}: Notification,
+    {cause, createdAt, event, id, nextStep, phase, service, severity, text, title}: Notification,
     channel: string,
     {seen, subject}: {readonly subject?: string; readonly seen?: number} = {},
   ): void {
     this.database.run(
-      `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen, title)
-       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+      `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen, title,
+         severity, next_step)
+       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
       id,
       channel,
       event,
@@ -143,6 +150,8 @@ export class Messages {
       subject ?? null,
       seen ?? null,
       title ?? null,
+      severity,
+      nextStep ?? null,
     )
   }
 
@@ -220,9 +229,14 @@ export class Messages {
   }
 
   /** Changes the text of a notification that was not sent yet. */
-  rewrite({channel, id}: StoredNotification, {event, text}: Pick<Notification, 'event' | 'text'>, seen: number): void {
-    const sql = 'update outbox set event = ?, text = ?, seen = ? where channel = ? and id = ?'
-    this.database.run(sql, event, text, seen, channel, id)
+  rewrite(
+    {channel, id}: StoredNotification,
+    {event, nextStep, severity, text, title}: Pick<Notification, 'event' | 'nextStep' | 'severity' | 'text' | 'title'>,
+    seen: number,
+  ): void {
+    const sql =
+      'update outbox set event = ?, severity = ?, title = ?, text = ?, next_step = ?, seen = ? where channel = ? and id = ?'
+    this.database.run(sql, event, severity, title ?? null, text, nextStep ?? null, seen, channel, id)
   }
 
   update(
@@ -245,10 +259,13 @@ function subjectOf({file, key, name, turns}: Row): Subject {
 
 function notificationOf(row: Row): StoredNotification {
   const textIn = (column: string): string | undefined => (row[column] ?? undefined) as string | undefined
+  const event = row['event'] as NotificationEvent
   return {
     id: String(row['id']),
     channel: String(row['channel']),
-    event: row['event'] as NotificationEvent,
+    event,
+    // Rows from earlier versions have no severity.
+    severity: (textIn('severity') as Severity | undefined) ?? kindOfEvent(event).severity,
     service: String(row['service']),
     text: String(row['text']),
     createdAt: Number(row['created_at']),
@@ -258,6 +275,7 @@ function notificationOf(row: Row): StoredNotification {
       phase: textIn('phase') as Phase | undefined,
       cause: textIn('cause'),
       title: textIn('title'),
+      nextStep: textIn('next_step'),
     }),
     isHeld: row['holder'] !== null,
     ...(row['is_doubtful'] === 1 && {isDoubtful: true}),

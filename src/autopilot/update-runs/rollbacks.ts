@@ -8,7 +8,7 @@ import {shortBackupId, type Backup} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
-import {failureText, ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
+import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface Return {
@@ -185,9 +185,11 @@ export class RollbackRuns extends CheckedChanges<Rollback, RollbackOptions> {
     return result.match(
       ({restored, time}): Notice => ({
         event: 'rollback_executed',
-        text: `rolled back to the state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
+        failure: {
+          message: `rolled back to the state of ${momentsIn(this.autopilot.settings.timeZone)(Date.parse(time))}${restored ? `\n${restored.summary}` : ''}`,
+        },
       }),
-      (failed) => ({event: 'update_failed', text: failureText(failed)}),
+      (failed) => ({event: 'update_failed', failure: failed}),
     )
   }
 

@@ -11,13 +11,14 @@ import {
 } from '../settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {nextStep} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
 import {isInstallable, leftTexts, unreadFailure, updatesText} from '../updates/found.js'
 import {HELPER_COMMAND} from '../updates/helper-script.js'
 import {counted} from '../../domain/text/lines.js'
-import {failureText, type Notice, type RunOptions} from '../runs/service-runs.js'
+import {type Notice, type RunOptions} from '../runs/service-runs.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {CheckedChanges, type Return} from './rollbacks.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, undoneTooLate} from './failures.js'
@@ -109,7 +110,12 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
     const updates = known.filter(({state: status}) => status === undefined)
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...leftTexts(known)]
     state.transaction(() => {
-      if (state.putUpdates(name, known)) this.autopilot.part(Outbox).queue('update_available', name, texts.join('\n'))
+      if (!state.putUpdates(name, known)) return
+      const step = nextStep('To install', 'autopilot', 'update', name)
+      const body = texts.join('\n')
+      this.autopilot
+        .part(Outbox)
+        .queue({event: 'update_available', name, body, ...(updates.length > 0 && {nextStep: step})})
     })
   }
 
@@ -127,7 +133,7 @@ export class UpdateRuns extends CheckedChanges<UpdateResult, UpdateOptions> {
           : {event: 'update_success', text: [updatesText(updates), ...warnings].join('\n')},
       (failed) => ({
         event: failed.kind === 'rolled-back' ? 'rollback_executed' : 'update_failed',
-        text: failureText(failed),
+        failure: failed,
       }),
     )
   }

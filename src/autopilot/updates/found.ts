@@ -31,7 +31,7 @@ export function unreadFailure(found: readonly AvailableUpdate[]): Failure | unde
     {
       ...(isRefused && {
         hint: unread.some(({name}) => name.includes('://enterprise.proxmox.com/'))
-          ? 'This repository needs a subscription. For the commands that choose another one: homelab doctor'
+          ? 'This repository needs a subscription. To switch to the free repository: homelab proxmox node no-subscription'
           : 'Disable the repository, or correct its credentials',
       }),
     },

@@ -2,6 +2,7 @@ import {Args, Flags} from '@oclif/core'
 
 import type {Autopilot} from '../../autopilot/autopilot.js'
 import {Outbox} from '../../autopilot/channels/outbox.js'
+import {freshSummary} from '../../autopilot/daemon/summary.js'
 import {Programs} from '../../autopilot/programs/program.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {sendTestMessage} from '../../autopilot/cli/test-message.js'
@@ -20,6 +21,8 @@ export default class AutopilotNotify extends AutopilotCommand {
   static override flags = {
     ...listFlags,
     history: Flags.boolean({description: 'List sent notifications, newest first.'}),
+    summary: Flags.boolean({description: 'Print the weekly summary and send it now.', exclusive: ['history']}),
+    'dry-run': Flags.boolean({description: 'Print the summary without sending it.', dependsOn: ['summary']}),
   }
 
   protected override readonly needsGuests = false
@@ -27,12 +30,15 @@ export default class AutopilotNotify extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotNotify)
     if (args.channel !== undefined) {
+      if (flags.summary)
+        this.fail('usage', '--summary takes no channel name', {hint: 'Run: homelab autopilot notify --summary'})
       await this.sendTest(args.channel)
       return this.present({channel: args.channel, sent: true}, {text: `${args.channel}: test message sent`})
     }
 
     const autopilot = await this.open()
     if (flags.history) return this.showHistory(autopilot)
+    if (flags.summary) return this.sendSummary(autopilot, flags['dry-run'])
     await this.deliver(autopilot)
     const rows = autopilot
       .part(Outbox)
@@ -63,6 +69,17 @@ export default class AutopilotNotify extends AutopilotCommand {
           ? `nothing is reported yet; add a channel to notifications in ${file}`
           : 'no messages waiting',
     })
+  }
+
+  private async sendSummary(autopilot: Autopilot, isDryRun = false): Promise<object> {
+    const summary = await freshSummary(autopilot)
+    if (!isDryRun) {
+      autopilot.part(Outbox).queue(summary)
+      await this.deliver(autopilot)
+    }
+
+    const title = `${summary.name}: ${summary.title}`
+    return this.present({title, text: summary.body}, {text: `${title}\n${summary.body}`})
   }
 
   private showHistory({state}: Autopilot): object {

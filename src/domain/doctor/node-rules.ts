@@ -17,6 +17,7 @@ import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
 import {shellLine, shellWord} from '../text/shell-words.js'
 import {formatDuration} from '../time/duration.js'
 import {proxmox, type Diagnosis} from './finding.js'
+import {isEnterprise} from '../node/package-sources.js'
 
 export interface NodeServices {
   readonly node: string
@@ -181,34 +182,22 @@ interface NodeSources {
   readonly subscription?: Pick<Subscription, 'status'>
 }
 
-/** Nodes without a subscription that ask the server for subscribers, which refuses them. */
+/** Finds nodes that use an enterprise repository without a subscription. Package updates fail on these nodes. */
 export function updateFindings(all: readonly NodeSources[]): Diagnosis[] {
-  const refused = all.flatMap(({node, sources, subscription}) => {
-    const steps = sources
-      .filter(isForSubscribers)
-      .map(({index, path}) => `post PATH -d path=${shellWord(path)} -d index=${index} -d enabled=0`)
-    return steps.length === 0 || subscription === undefined || /^(?:active|new)$/.test(subscription.status)
-      ? []
-      : [{node, steps: ['put PATH -d handle=no-subscription', ...steps]}]
-  })
-  // Nodes that need the same steps share one finding.
-  const groups = new Map(refused.map(({steps}) => [steps.join('\n'), steps]))
-  return [...groups].map(([key, steps]) => {
-    const nodes = refused.filter((entry) => entry.steps.join('\n') === key).map(({node}) => node)
-    const line = (node: string) =>
-      steps.map((step) => `homelab proxmox api ${step.replace('PATH', `/nodes/${node}/apt/repositories`)}`).join(' && ')
-    return {
+  const nodes = all
+    .filter(({subscription}) => subscription !== undefined && !/^(?:active|new)$/.test(subscription.status))
+    .filter(({sources}) => sources.some((source) => isEnterprise(source)))
+    .map(({node}) => node)
+  if (nodes.length === 0) return []
+  return [
+    {
       severity: 'warning',
       subject: nodes.join(', '),
       message: 'updates fail',
       evidence: 'enterprise repository without a subscription',
-      fix: nodes.length === 1 ? line(nodes.join()) : `for node in ${nodes.join(' ')}; do ${line('$node')}; done`,
-    }
-  })
-}
-
-export function isForSubscribers({enabled, urls}: PackageSource): boolean {
-  return enabled && urls.some((url) => url.includes('://enterprise.proxmox.com/'))
+      fix: proxmox('node', 'no-subscription', ...nodes),
+    },
+  ]
 }
 
 /**

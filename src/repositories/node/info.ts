@@ -12,9 +12,13 @@ import type {
   PackageSource,
   Subscription,
 } from '../../domain/node/info.js'
+import type {PackageSources} from '../../domain/node/package-sources.js'
 import type {Connection} from '../../proxmox/connection.js'
 
-const sourceFiles = z.looseObject({files: z.array(z.looseObject({path: z.string(), repositories: records}))})
+const sourceFiles = z.looseObject({
+  files: z.array(z.looseObject({path: z.string(), repositories: records})),
+  'standard-repos': z.optional(records),
+})
 const logLines = z.array(z.looseObject({t: z.string()}))
 
 export interface SyslogFilter {
@@ -87,10 +91,10 @@ export class NodeInfoRepository {
   }
 
   /** The node's APT repositories; `GET /nodes/{node}/apt/repositories`. */
-  packageSources(node: string): ResultAsync<PackageSource[], Failure> {
+  packageSources(node: string): ResultAsync<PackageSources, Failure> {
     return ask(`list the repositories of node ${node}`, () => this.at(node).apt.repositories.$get(), sourceFiles).map(
-      ({files}) =>
-        files.flatMap(({path, repositories}) =>
+      ({files, 'standard-repos': standard = []}) => ({
+        sources: files.flatMap(({path, repositories}) =>
           repositories.map((row, index) => ({
             path,
             index,
@@ -98,7 +102,21 @@ export class NodeInfoRepository {
             urls: Array.isArray(row.URIs) ? row.URIs.map(String) : [],
           })),
         ),
+        standard: new Map(standard.map(({handle, status}) => [String(handle), asFlag(status)])),
+      }),
     )
+  }
+
+  /** Adds a standard APT repository, or enables it if it is already configured; `PUT /nodes/{node}/apt/repositories`. */
+  enableRepository(node: string, handle: string): ResultAsync<unknown, Failure> {
+    const request = () => this.at(node).apt.repositories.$put({handle})
+    return ask(`enable the ${handle} repository on node ${node}`, request, z.unknown())
+  }
+
+  /** Disables an APT repository; `POST /nodes/{node}/apt/repositories`. */
+  disableRepository(node: string, {index, path}: PackageSource): ResultAsync<unknown, Failure> {
+    const request = () => this.at(node).apt.repositories.$post({path, index, enabled: false})
+    return ask(`disable a repository in ${path} on node ${node}`, request, z.unknown())
   }
 
   /** `GET /nodes/{node}/certificates/info` */

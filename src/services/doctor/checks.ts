@@ -15,7 +15,6 @@ import {cephFindings, physicalDiskFindings, poolFindings} from '../../domain/doc
 import {
   certificateFindings,
   clockFindings,
-  isForSubscribers,
   nodeFindings,
   permissionFindings,
   quorumFindings,
@@ -49,6 +48,7 @@ import {NodeInfoService} from '../node/info.js'
 import type {TargetResult} from '../operation/fan-out.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
+import {isEnterprise} from '../../domain/node/package-sources.js'
 
 type Check = (facts: Facts) => ResultAsync<Diagnosis[], Failure>
 
@@ -210,8 +210,8 @@ export const CHECKS = {
       .ofNodes((node) =>
         info
           .packageSources(node)
-          .andThen((sources) =>
-            sources.some(isForSubscribers)
+          .andThen(({sources}) =>
+            sources.some(isEnterprise)
               ? info.subscription(node).map((subscription) => ({node, sources, subscription}))
               : okAsync({node, sources}),
           ),

@@ -95,7 +95,7 @@ dpkg: error processing package pve-manager (--configure):
       expect([exitCode, error.message]).to.deep.equal([
         ...[8, `cannot check for all updates: cannot read ${source}: 401 Unauthorized`],
       ])
-      expect(error.hint).to.contain('homelab proxmox api put /nodes/pve2/apt/repositories -d handle=no-subscription')
+      expect(error.hint).to.contain('homelab proxmox node no-subscription pve2')
     }
 
     lab.turnOff('pve3')

@@ -114,7 +114,7 @@ describe('autopilot serve', () => {
           .and.not.contain(dashboardToken())
       })
       expect(exitCode).to.equal(0)
-      expect(stderr).to.match(/^warning: nobody will hear of problems, .*\nstopped: .*\n$/)
+      expect(stderr).to.match(/^warning: no alerts are sent, .*\nstopped: .*\n$/)
     }
 
     expect(tokens[0]).to.match(/^[\w-]{43}$/)

@@ -3,6 +3,7 @@ import type {Autopilot} from '../../../src/autopilot/autopilot.js'
 import {Catalog} from '../../../src/autopilot/catalog/catalog.js'
 import type {Finding} from '../../../src/autopilot/catalog/records.js'
 import {serviceStatus, type ServiceStatus} from '../../../src/autopilot/catalog/status.js'
+import {nextStep, type ProblemAlert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {BackupRuns} from '../../../src/autopilot/jobs/backup.js'
 import {knownBackups} from '../../../src/autopilot/jobs/backups.js'
@@ -36,6 +37,10 @@ export const RUN_OPTIONS = {parallel: 1, accept: false, signal: new AbortControl
 
 export function serviceNamed(name: string, settings: Partial<ServiceSettings> = {}): ServiceSettings {
   return {name, type: 'vm', backup: true, paths: [], exclude: [], ...settings}
+}
+
+export function backupFailed(name: string, body: string): ProblemAlert {
+  return {event: 'backup_failed', name, body, nextStep: nextStep('To see more', 'autopilot', 'status', name)}
 }
 
 type Send = (channel: string, message: Message) => Promise<Result<void, Failure>>

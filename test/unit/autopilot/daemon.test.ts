@@ -15,6 +15,7 @@ import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
 import {AutopilotState, type RunKind} from '../../../src/autopilot/state/state.js'
 import {Daemon} from '../../../src/autopilot/daemon/daemon.js'
 import {BackupRuns} from '../../../src/autopilot/jobs/backup.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
@@ -120,13 +121,13 @@ describe('the daemon', () => {
       ...settings,
     } as unknown as AutopilotSettings
     const timing = {...systemClock, sleep, random: () => 0}
-    const queue = (...words: string[]): void => void queued.push(words.join(' '))
+    const queue = ({body, event, name}: Alert): void => void queued.push(`${event} ${name} ${body}`)
     const drivers = memoryDrivers(() => storage)
     return new StubAutopilot({settings: all, database, health, state, stateFolder, timing, drivers})
       .with(Outbox, {
         deliver: () => deliver(),
-        queue: (event: string, name: string, text: string) => queue(event, name, text),
-        sendUnrecorded: async (...words: string[]) => (queue(...words), true),
+        queue,
+        sendUnrecorded: async (alert: Alert) => (queue(alert), true),
       })
       .with(Monitor, {check: (...checked: Parameters<Monitor['check']>) => check(...checked)})
       .with(BackupRuns, runOf('backup', all.file))

@@ -34,6 +34,7 @@ import {copyTargets, primaryTarget, type Target} from '../../../src/autopilot/se
 import {serviceNamed} from '../../helpers/autopilot/job-lab.js'
 import {memoryDrivers, MemoryStorage} from '../../helpers/autopilot/memory-drivers.js'
 import {MemoryCredentials} from '../../helpers/autopilot/memory-credentials.js'
+import {backupFailed} from '../../helpers/autopilot/job-lab.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const TOKEN = 'k'.repeat(43)
@@ -430,13 +431,20 @@ describe('dashboard', () => {
   })
 
   it('shows what was sent, what waits, and channels that fail', async () => {
-    const message = {id: '1', event: 'backup_failed', service: 'db', text: HOSTILE, createdAt: NOW} as const
+    const message = {
+      id: '1',
+      event: 'backup_failed',
+      severity: 'warning',
+      service: 'db',
+      text: HOSTILE,
+      createdAt: NOW,
+    } as const
     state.messages.add(message, 'phone')
     expect(await read('/messages'))
       .to.contain('waiting')
       .and.to.contain('&lt;img')
       .and.not.to.contain('<img')
-    new Outbox(autopilot).queue('channel_failed', 'channel phone', 'refuses connections')
+    new Outbox(autopilot).queue({...backupFailed('channel phone', 'refuses connections'), event: 'channel_failed'})
     expect(await read('/'))
       .to.contain('channel phone')
       .and.to.contain('refuses connections')
@@ -555,7 +563,7 @@ describe('dashboard', () => {
     expect(await read('/messages')).to.contain('homelab autopilot notify phone')
     autopilot.change(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/')).to.contain('homelab autopilot init')
-    expect(await read('/messages')).to.contain('Nobody will hear of problems')
+    expect(await read('/messages')).to.contain('No alerts are sent')
   })
 
   it('shows each of the last checks', async () => {
@@ -638,6 +646,7 @@ describe('dashboard', () => {
       deploy: {start_stop: true},
       updates: {mode: 'apply'},
       notifications: [{type: 'ntfy', url: 'https://ntfy.example/secret-5'}],
+      summary: {schedule: 'mon 08:00'},
       guests: 'all',
       except: ['tag=test'],
       services: [

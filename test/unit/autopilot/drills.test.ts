@@ -3,6 +3,7 @@ import {err, ok} from 'neverthrow'
 
 import {failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
 import {Drills, type ManualStep} from '../../../src/autopilot/drills/runs.js'
@@ -30,7 +31,7 @@ describe('drills', () => {
     const state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
     drills = new Drills(
       new StubAutopilot({settings, state, timing: clock})
-        .with(Outbox, {queue: (event: string, name: string) => void told.push(`${event} ${name}`)})
+        .with(Outbox, {queue: ({event, name}: Alert) => void told.push(`${event} ${name}`)})
         .with(RestoreTests, {test}),
     )
   })

@@ -7,7 +7,7 @@ import {loadAutopilot} from '../../../src/autopilot/file/load.js'
 import {autopilotJsonSchema} from '../../../src/autopilot/file/schema.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Problem} from '../../../src/config/problem.js'
-import {EVENTS} from '../../../src/autopilot/settings/notification.js'
+import {EVENT_GROUPS, EVENTS} from '../../../src/autopilot/settings/notification.js'
 import {pluginsOf} from '../../../src/autopilot/settings/settings.js'
 
 const SAMPLES = path.resolve('test/fixtures/autopilot')
@@ -413,12 +413,12 @@ services:
   })
 
   it('keeps the names of the events, which files have', () => {
-    const problems = Object.entries(EVENTS).filter(([, {problem}]) => problem)
-    expect(problems.map(([name]) => name).join(' ')).to.equal(
+    const problems = EVENT_GROUPS['failure'] ?? []
+    expect(problems.join(' ')).to.equal(
       'backup_failed backup_stale backup_notice copies_kept update_failed rollback_executed service_down check_failed service_recovered external_access_failed disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed',
     )
-    const others = ['backup_success', 'update_available', 'update_success', 'restore_test_success']
-    expect(Object.keys(EVENTS)).to.have.members([...problems.map(([name]) => name), ...others])
+    const others = ['backup_success', 'update_available', 'update_success', 'restore_test_success', 'summary']
+    expect(Object.keys(EVENTS)).to.have.members([...problems, ...others])
   })
 
   it('has a JSON Schema', () => {

@@ -19,6 +19,8 @@ import {FakeClock} from '../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {dice} from '../../helpers/random-clusters.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {nextStep} from '../../../src/autopilot/channels/alert.js'
+import {backupFailed} from '../../helpers/autopilot/job-lab.js'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
@@ -96,7 +98,13 @@ describe('messages', () => {
     await home.minutes(5)
     home.isAway = true
     await home.minutes(15)
-    outbox.queue('service_down', 'Proxmox VE API', 'the cluster does not answer', {effect: 'Missed backups: db, web.'})
+    outbox.queue({
+      event: 'service_down',
+      name: 'Proxmox VE API',
+      body: 'the cluster does not answer',
+      impact: 'Missed backups: db, web.',
+      nextStep: nextStep('To see more', 'doctor'),
+    })
     await home.minutes(5)
     home.isAway = false
     home.usedBytes = 96 * GIB
@@ -185,11 +193,11 @@ describe('messages', () => {
     }
     const {autopilot} = await Home.open({channels: [mail]})
     const outbox = autopilot.part(Outbox)
-    outbox.queue('backup_failed', 'db', 'a file is called SPAM')
-    outbox.queue('backup_failed', 'web', 'the disk is full')
+    outbox.queue(backupFailed('db', 'a file is called SPAM'))
+    outbox.queue(backupFailed('web', 'the disk is full'))
     expect(await outbox.deliver()).to.deep.equal([])
     const texts = sent.map(({text, title}) => `${title}: ${text}`)
-    expect(texts[0]).to.match(/^db: backup failed: This channel did not accept the text/)
+    expect(texts[0]).to.match(/^db: backup failed: This channel rejected the text/)
     expect(texts[1]).to.match(/^web: backup failed: the disk is full/)
   })
 
@@ -205,11 +213,11 @@ describe('messages', () => {
     })
     const phone = channel('phone', async ({title}) => (said.push(title), ok(undefined)))
     const home = await Home.open({channels: [phone, channel('mail', async () => err(busy))]})
-    home.autopilot.part(Outbox).queue('backup_failed', 'db', 'the disk is full')
+    home.autopilot.part(Outbox).queue(backupFailed('db', 'the disk is full'))
     await home.minutes(10)
     expect(said.splice(0)).to.deep.equal(['db: backup failed'])
     await home.minutes(10)
-    expect(said).to.deep.equal(['channel mail: gets no messages'])
+    expect(said).to.deep.equal(['channel mail: delivery failed'])
   })
 
   it('are due when a script is silent, also if its last report came while the clock was ahead', async () => {

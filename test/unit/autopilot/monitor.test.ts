@@ -10,6 +10,7 @@ import {ClusterWatch, type ClusterFacts} from '../../../src/autopilot/monitoring
 import {upgradeTarget} from '../../../src/autopilot/nodes/runs.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {Checker} from '../../../src/autopilot/checks/checker.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
@@ -89,7 +90,7 @@ class Lab {
         .with(Checker, {probe})
         .with(ClusterWatch, {read})
         .with(Outbox, {
-          queue: (event: string, name: string, text: string) => void this.reported.push(`${name} ${event}: ${text}`),
+          queue: ({body: text, event, name}: Alert) => void this.reported.push(`${name} ${event}: ${text}`),
         }),
     )
   }

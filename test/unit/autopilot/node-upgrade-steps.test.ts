@@ -5,6 +5,7 @@ import type {AvailableUpdate} from '../../../src/autopilot/settings/update.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
 import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/nodes/runs.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
@@ -74,7 +75,7 @@ describe('an upgrade of a node', () => {
   const runs = () =>
     new NodeUpgrades(
       new StubAutopilot({state, timing: clock}).with(Outbox, {
-        queue: (event: string, _name: string, text: string) => void reported.push(`${event}: ${text}`),
+        queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
       }),
       node,
     )

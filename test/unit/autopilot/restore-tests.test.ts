@@ -7,6 +7,7 @@ import type {Async} from '../../../src/autopilot/catalog/payload.js'
 import type {FileEntry} from '../../../src/autopilot/catalog/records.js'
 import type {Baseline, RestoreRequest, Sandbox, TestGuest} from '../../../src/autopilot/catalog/restorer.js'
 import {testHistory} from '../../../src/autopilot/catalog/test-outcome.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {RestoreTests} from '../../../src/autopilot/restore-tests/runs.js'
@@ -118,7 +119,7 @@ describe('restore tests', () => {
     const programs = new Programs(process.env)
     return new RestoreTests(
       new StubAutopilot({database, drivers: Drivers, programs, settings, state, timing: clock}).with(Outbox, {
-        queue: (event: string, _name: string, text: string) => void reported.push(`${event}: ${text}`),
+        queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
       }),
     )
   }

@@ -10,6 +10,7 @@ import {UPDATES} from '../../../src/autopilot/cli/run-words.js'
 import {ageTogether} from '../../../src/autopilot/updates/age.js'
 import {updatesText} from '../../../src/autopilot/updates/found.js'
 import {interruptedSteps} from '../../../src/autopilot/runs/history.js'
+import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {Updaters} from '../../../src/autopilot/services/updaters.js'
@@ -87,7 +88,7 @@ describe('updates', () => {
       state,
       timing: Object.assign(clock, {random: dice(1).next}),
     })
-      .with(Outbox, {queue: (event: string) => void told.push(event)})
+      .with(Outbox, {queue: ({event}: Alert) => void told.push(event)})
       .with(Updaters, {of: async () => ok(shop)})
       .with(Monitor, {look: async () => undefined})
 
@@ -261,7 +262,7 @@ describe('updates', () => {
 
   it('are reported with their names, warnings and problems', async () => {
     const texts: string[] = []
-    autopilot.with(Outbox, {queue: (_event: string, _name: string, text: string) => void texts.push(text)})
+    autopilot.with(Outbox, {queue: ({body: text}: Alert) => void texts.push(text)})
     const many = Array.from({length: 11}, (_, at) => ({name: `p${at}`, ...(at === 0 && {available: '2'})}))
     shop.available = async () => ok(many) as never
     shop.apply = async () => ok({warnings: ['restart it'], needsRestart: true}) as never
@@ -279,7 +280,7 @@ describe('updates', () => {
       'not-found',
     )
     expect(results[0]).to.have.nested.property('value.updates').that.has.length(11)
-    expect(texts[2]).to.contain('has no snapshot of an update\nTo restore a backup instead')
+    expect(texts[2]).to.contain('has no snapshot of an update')
   })
 
   it('are reported as broken when they cannot be undone', async () => {

@@ -211,12 +211,9 @@ describe('doctor: nodes', () => {
       updateFindings(['pve1', ...nodes].map((node) => ({node, sources, subscription: {status}}))).map(({fix}) => fix)
     expect(found([source(enterprise)], 'active')).to.deep.equal([])
     expect(found([source(enterprise, false), source('http://download.proxmox.com/debian/pve')])).to.deep.equal([])
-    const line = (path: string) =>
-      `homelab proxmox api put ${path} -d handle=no-subscription && ` +
-      `homelab proxmox api post ${path} -d path=/etc/apt/x.list -d index=1 -d enabled=0`
-    expect(found([source(enterprise)])).to.deep.equal([line('/nodes/pve1/apt/repositories')])
+    expect(found([source(enterprise)])).to.deep.equal(['homelab proxmox node no-subscription pve1'])
     expect(found([source(enterprise)], 'notfound', 'pve2')).to.deep.equal([
-      `for node in pve1 pve2; do ${line('/nodes/$node/apt/repositories')}; done`,
+      'homelab proxmox node no-subscription pve1 pve2',
     ])
   })
 

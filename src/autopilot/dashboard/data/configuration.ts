@@ -61,6 +61,7 @@ function configurationOf(settings: AutopilotSettings): object {
     hasSystemFiles,
     isExportEnabled,
     logFile,
+    summarySchedule,
     ...rest
   } = exports
   assertComplete(rest)
@@ -86,6 +87,7 @@ function configurationOf(settings: AutopilotSettings): object {
     dashboard: dashboardUrl && {url: withoutLogin(dashboardUrl)},
     deploy,
     updates: updatesOf(updates),
+    summary: {enabled: summarySchedule !== undefined, schedule: summarySchedule},
     notifications: channels.map((channel) => channelOf(channel)),
     guests: guests && 'all',
     except,
@@ -209,7 +211,7 @@ function minAgesOf(minAgeMs: number | undefined, securityMinAgeMs: number | unde
 }
 
 function channelOf({name, on, plugin, type}: Channel): object {
-  return {name, type, plugin: plugin?.name, on: groupOf(on) ?? [...on]}
+  return {name, type, plugin: plugin?.name, on: groupOf(on) ?? eventList(on)}
 }
 
 function drillOf({name, steps, targetMs, ...rest}: Drill): object {
@@ -223,6 +225,12 @@ function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
     const group = EVENT_GROUPS[name] ?? []
     return group.length === events.size && group.every((event) => events.has(event))
   })
+}
+
+/** Lists the events of a channel. The default setting is shown as in the config file, instead of as 18 event names. */
+function eventList(events: ReadonlySet<NotificationEvent>): string[] {
+  const others = [...events].filter((event) => event !== 'summary')
+  return groupOf(new Set(others)) === 'failure' ? ['failure', 'summary'] : [...events]
 }
 
 function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined): object {

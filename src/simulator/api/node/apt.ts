@@ -21,7 +21,7 @@ interface Repository {
   readonly component: string
 }
 
-const STANDARD: readonly Repository[] = [
+const PVE: readonly Repository[] = [
   {
     handle: 'enterprise',
     name: 'Enterprise',
@@ -47,7 +47,28 @@ const STANDARD: readonly Repository[] = [
     component: 'pvetest',
   },
 ]
-const INITIAL = dictionary<number>({enterprise: 1})
+/** The Ceph releases that each Proxmox VE release offers repositories for. Since version 8, the installer configures the first. */
+const CEPH_RELEASES = {'7.4': [], '8.4': ['quincy', 'reef', 'squid'], '9.2': ['squid']} as const
+
+function standard({release}: World): readonly Repository[] {
+  const ceph = CEPH_RELEASES[release].flatMap((codename) =>
+    PVE.map(({description, handle, name, uri}) => ({
+      handle: `ceph-${codename}-${handle}`,
+      name: `Ceph ${codename[0]?.toUpperCase()}${codename.slice(1)} ${name}`,
+      list: 'ceph',
+      description,
+      uri: uri.replace(/pve$/, `ceph-${codename}`),
+      component: handle,
+    })),
+  )
+  return [...PVE, ...ceph]
+}
+
+/** The installer enables the enterprise repositories of Proxmox VE and Ceph. */
+function initialStates({release}: World): Readonly<Record<string, number>> {
+  const [ceph] = CEPH_RELEASES[release]
+  return dictionary<number>({enterprise: 1, ...(ceph !== undefined && {[`ceph-${ceph}-enterprise`]: 1})})
+}
 
 /** Packages of Proxmox VE with their titles. */
 const PACKAGES: readonly (readonly [name: string, title: string])[] = [
@@ -108,7 +129,7 @@ export const nodeAptRoutes: Routes = {
   [`PUT ${PATH}/repositories`](call) {
     assertDigest(call.text('digest'), digest(call))
     const handle = call.required('handle')
-    if (!STANDARD.some((repository) => repository.handle === handle)) die(`unknown handle: ${handle}`)
+    if (!standard(call.world).some((repository) => repository.handle === handle)) die(`unknown handle: ${handle}`)
     set(call, handle, true)
     return null
   },
@@ -131,19 +152,23 @@ export const nodeAptRoutes: Routes = {
  */
 function pathOf({release}: World, {handle, list}: Repository): string {
   if (release === '9.2') return `/etc/apt/sources.list.d/${list}.sources`
-  return handle === 'enterprise' ? `/etc/apt/sources.list.d/${list}.list` : '/etc/apt/sources.list'
+  return handle === 'enterprise' || list === 'ceph' ? `/etc/apt/sources.list.d/${list}.list` : '/etc/apt/sources.list'
 }
 
 function states({world, node}: Pick<Call, 'node' | 'world'>): Readonly<Record<string, number>> {
-  return (world.store.of('nodeConfig').get(`${node}/apt`) as Readonly<Record<string, number>> | undefined) ?? INITIAL
+  return (
+    (world.store.of('nodeConfig').get(`${node}/apt`) as Readonly<Record<string, number>> | undefined) ??
+    initialStates(world)
+  )
 }
 
 function set(call: Call, handle: string, isEnabled: boolean): void {
   call.world.store.of('nodeConfig').put(`${call.node}/apt`, {...states(call), [handle]: isEnabled ? 1 : 0})
 }
 
+/** Returns the node's repositories in the order in which they were added, because Proxmox VE appends new entries to a file. */
 const configured = (call: Call): readonly Repository[] =>
-  STANDARD.filter(({handle}) => states(call)[handle] !== undefined)
+  Object.keys(states(call)).flatMap((added) => standard(call.world).filter(({handle}) => handle === added))
 const enabled = (call: Call): readonly Repository[] => configured(call).filter(({handle}) => states(call)[handle] === 1)
 
 const digest = (call: Call): string =>
@@ -176,7 +201,7 @@ function repositories(call: Call): Json {
         .map((repository) => entry(repository)),
     })),
     infos: paths.map((path) => ({path, index: '0', kind: 'origin', message: 'Proxmox'})),
-    'standard-repos': STANDARD.map(({handle, name, description}) => ({
+    'standard-repos': standard(world).map(({handle, name, description}) => ({
       handle,
       name,
       description,

@@ -1,7 +1,15 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {fail, failure} from '../../../../src/domain/failure.js'
-import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {
+  backupFailed,
+  DAY_MS,
+  HOUR_MS,
+  JobLab,
+  MINUTE_MS,
+  RUN_OPTIONS,
+  serviceNamed,
+} from '../../../helpers/autopilot/job-lab.js'
 
 describe('the outbox', () => {
   let lab: JobLab
@@ -19,7 +27,7 @@ describe('the outbox', () => {
     lab.send = async () => fail('unreachable', 'ECONNREFUSED')
     const queued: string[] = []
     for (let hour = 0; hour < 73; hour++) {
-      outbox.queue('update_available', `service-${hour}`, `message ${hour}`)
+      outbox.queue({event: 'update_available', name: `service-${hour}`, body: `message ${hour}`})
       queued.push(`message ${hour}`)
       expect(await outbox.deliver()).to.deep.equal([
         {channel: 'phone', reason: 'ECONNREFUSED'},
@@ -42,7 +50,7 @@ describe('the outbox', () => {
     const {clock, outbox, send} = lab
     lab.send = async (channel, message) =>
       channel === 'phone' ? fail('unreachable', 'ECONNREFUSED') : send(channel, message)
-    outbox.queue('backup_failed', 'db', 'failed')
+    outbox.queue(backupFailed('db', 'failed'))
     await outbox.deliver()
     lab.send = send
     clock.advance(29_999)
@@ -53,7 +61,7 @@ describe('the outbox', () => {
     await outbox.deliver()
     expect([texts().length, texts('mail').slice(0, 2)]).to.deep.equal([1, mailed])
     expect(lab.received.slice(1).map(({message}) => message.title)).to.deep.equal([
-      'channel phone: gets no messages',
+      'channel phone: delivery failed',
       'db: backup failed',
       'channel phone: recovered',
     ])
@@ -67,11 +75,11 @@ describe('the outbox', () => {
       mailed.push(title)
       return fail('partial', reason)
     }
-    lab.outbox.queue('backup_failed', 'db', 'failed')
+    lab.outbox.queue(backupFailed('db', 'failed'))
     expect(await lab.outbox.deliver()).to.deep.equal([{channel: 'mail', reason}])
     lab.clock.advance(MINUTE_MS)
     await lab.outbox.deliver()
-    expect(mailed).to.deep.equal(['db: backup failed', 'part of channel mail: gets no messages'])
+    expect(mailed).to.deep.equal(['db: backup failed', 'part of channel mail: delivery failed'])
   })
 
   it('backups that fail for the same reason share one alert and one recovery message', async () => {
@@ -101,7 +109,7 @@ describe('the outbox', () => {
   })
 
   it('concurrent deliveries send each message once', async () => {
-    lab.outbox.queue('backup_failed', 'db', 'failed')
+    lab.outbox.queue(backupFailed('db', 'failed'))
     await Promise.all([lab.outbox.deliver(), lab.outbox.deliver()])
     expect(lab.received.map(({channel}) => channel)).to.deep.equal(['phone', 'mail'])
   })
@@ -113,7 +121,7 @@ describe('the outbox', () => {
       ids.push(id)
       return new Promise<never>(() => {})
     }
-    for (let count = 0; count < 5; count++) killed.outbox.queue('backup_failed', `db-${count}`, 'failed')
+    for (let count = 0; count < 5; count++) killed.outbox.queue(backupFailed(`db-${count}`, 'failed'))
     void killed.outbox.deliver()
     await lab.outbox.deliver()
     expect(ids).to.have.length(2)
@@ -124,17 +132,17 @@ describe('the outbox', () => {
   it('a message that may have arrived is retried with the same ID', async () => {
     const ids: string[] = []
     lab.send = async (_channel, {id}) => (ids.push(id) <= 2 ? fail('outcome-unknown', 'no answer') : ok())
-    for (let count = 0; count < 5; count++) lab.outbox.queue('backup_failed', `db-${count}`, 'failed')
+    for (let count = 0; count < 5; count++) lab.outbox.queue(backupFailed(`db-${count}`, 'failed'))
     await lab.outbox.deliver()
     lab.clock.advance(MINUTE_MS)
-    lab.outbox.queue('backup_failed', 'late', 'failed')
+    lab.outbox.queue(backupFailed('late', 'failed'))
     await lab.outbox.deliver()
     expect(ids.slice(2)).to.include.members(ids.slice(0, 2))
   })
 
   it('further alerts about a problem wait for the end of the cooldown, and are not lost', async () => {
     for (const text of ['first', 'second', 'third']) {
-      lab.outbox.queue('backup_failed', 'web', text)
+      lab.outbox.queue(backupFailed('web', text))
       await lab.outbox.deliver()
       lab.clock.advance(MINUTE_MS)
     }
@@ -148,12 +156,12 @@ describe('the outbox', () => {
   it('a clock that was ahead does not delay alerts', async () => {
     const {clock, outbox} = lab
     clock.advance(1000 * DAY_MS)
-    outbox.queue('backup_failed', 'web', 'first')
+    outbox.queue(backupFailed('web', 'first'))
     await outbox.deliver()
-    outbox.queue('backup_failed', 'db', 'second')
+    outbox.queue(backupFailed('db', 'second'))
     clock.advance(-1000 * DAY_MS)
     await outbox.deliver()
-    outbox.queue('backup_failed', 'web', 'third')
+    outbox.queue(backupFailed('web', 'third'))
     clock.advance(HOUR_MS)
     await outbox.deliver()
     // An alert that was sent while the clock was ahead is sent again.
@@ -162,7 +170,7 @@ describe('the outbox', () => {
 
   it('a channel gets only the events that it subscribes to', async () => {
     Object.assign(lab.settings.channels[0]!, {on: new Set(['backup_failed'])})
-    lab.outbox.queue('backup_success', 'db', 'fine')
+    lab.outbox.queue({event: 'backup_success', name: 'db', body: 'fine'})
     await lab.outbox.deliver()
     expect([texts(), texts('mail')]).to.deep.equal([[], ['fine']])
   })

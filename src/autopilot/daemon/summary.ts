@@ -1,0 +1,87 @@
+import {counted} from '../../domain/text/lines.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import type {Autopilot} from '../autopilot.js'
+import {backupVerdict, serviceStatus, type ServiceStatus} from '../catalog/status.js'
+import {nextStep, type GoodNews} from '../channels/alert.js'
+import {allCopyTargets} from '../jobs/replicate.js'
+import {INTERACTIVE_BYTES, refreshTargets} from '../jobs/scrub.js'
+import {currentHealth} from '../monitoring/current-health.js'
+import {nameList} from '../settings/notification.js'
+import {primaryTargets} from '../settings/target.js'
+
+const WEEK_MS = 7 * DAY_MS
+const MAX_LISTED_PROBLEMS = 10
+
+/** Returns the weekly summary. It uses the same records as `autopilot status`, so it never reports more than they prove. */
+export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title: string} {
+  const {health, settings, timing} = autopilot
+  const now = timing.now()
+  const services = serviceStatus(autopilot, now, currentHealth(health.last().values(), settings.monitoring, now))
+  const backedUp = services.filter(({backup}) => backup !== 'off' && backup !== 'gone')
+  const isThisWeek = (time: string | undefined): boolean => time !== undefined && now - Date.parse(time) <= WEEK_MS
+  const problems = openProblems(autopilot, services)
+  const omitted = problems.length - MAX_LISTED_PROBLEMS
+
+  const lines = [
+    tally('Backed up', backedUp, (status) => backupVerdict(status) === 'ok' && isThisWeek(status.backupTime)),
+    ...settings.copies.map(({name}) => {
+      const copyOf = ({copies = []}: ServiceStatus) => copies.find(({place}) => place === name)
+      const copied = backedUp.filter((status) => copyOf(status) !== undefined)
+      const hasCopy = (status: ServiceStatus) => copyOf(status)?.state === 'ok' && isThisWeek(copyOf(status)?.time)
+      return tally(`Copied to ${name}`, copied, hasCopy)
+    }),
+    ...(settings.copies.length === 0 ? ['Copied: nothing, because no copy destination is configured.'] : []),
+    restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
+    ...(problems.length > 0 ? ['Open problems:'] : []),
+    ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
+    ...(omitted > 0 ? [`- and ${omitted} more`] : []),
+  ]
+  return {
+    event: 'summary',
+    name: 'Weekly summary',
+    title: problems.length === 0 ? 'no open problems' : counted(problems.length, 'open problem'),
+    body: lines.join('\n'),
+    nextStep: nextStep('To see more', 'autopilot', 'status'),
+  }
+}
+
+/** Scans all destinations and then returns the weekly summary. The daemon needs no such scan, because it scans regularly. */
+export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typeof weeklySummary>> {
+  await refreshTargets(
+    autopilot,
+    [...primaryTargets(autopilot.settings), ...allCopyTargets(autopilot)],
+    INTERACTIVE_BYTES,
+  )
+  return weeklySummary(autopilot)
+}
+
+/** Returns a line such as `Backed up: 2 of 3 services. Missing: db.` */
+function tally(label: string, services: readonly ServiceStatus[], isDone: (status: ServiceStatus) => boolean): string {
+  const missing = services.filter((status) => !isDone(status)).map(({name}) => name)
+  const count = `${label}: ${services.length - missing.length} of ${counted(services.length, 'service')}.`
+  return missing.length === 0 ? count : `${count} Missing: ${nameList(missing)}.`
+}
+
+function restoreTests(tested: readonly ServiceStatus[]): string {
+  const results = tested.map(({name, restoreTest, restoreTestPartial}) => {
+    if (restoreTest === 'ok') return restoreTestPartial ? `${name} passed in part` : `${name} passed`
+    return restoreTest === 'failed' ? `${name} failed` : `${name} could not be tested`
+  })
+  return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`
+}
+
+/** Returns one line for each open problem. Outages and `doctor` findings come first, because they often cause the other problems. */
+function openProblems({state}: Autopilot, services: readonly ServiceStatus[]): string[] {
+  const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
+  // The status of a service already includes its own outage.
+  const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
+  const infrastructure = [...outages, ...state.messages.open('channel')].map(
+    ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
+  )
+  const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
+  const ofServices = services.flatMap(({backup, findings = [], name, problem, state: condition}) => {
+    const own = condition === 'ok' ? [] : [problem ?? (backup === 'stale' ? 'no recent backup' : 'no backup')]
+    return [...own, ...findings.map(({message}) => message)].map((text) => `${name}: ${firstLine(text)}`)
+  })
+  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...ofServices])]
+}

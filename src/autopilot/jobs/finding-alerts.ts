@@ -1,0 +1,85 @@
+import type {Autopilot} from '../autopilot.js'
+import {canAcknowledge} from '../catalog/findings.js'
+import type {Finding, FindingKind} from '../catalog/records.js'
+import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
+import {outageBehind} from '../runs/outages.js'
+import type {ProblemEvent, Severity} from '../settings/notification.js'
+import {PRIMARY} from '../settings/target.js'
+
+/** An alert's title has to make sense alone, on a lock screen. */
+const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
+  'access-missing': () => 'the autopilot must be deployed again',
+  'backup-too-old': (noun) => `no recent ${noun}`,
+  'component-empty': () => 'backup may be incomplete',
+  'component-excluded': () => 'backup is incomplete',
+  'component-missing': () => 'data no longer backed up',
+  'component-problem': () => 'backup is incomplete',
+  'data-uncovered': () => 'Docker data is not backed up',
+  'export-failed': () => 'cluster configuration is not exported',
+  'files-corrupted': () => 'files may be corrupted',
+  'files-lost': () => 'files deleted or overwritten',
+  'guest-replaced': () => 'guest was replaced',
+  'history-deleted': (noun) => `${plural(noun)} were deleted`,
+  'low-space': () => 'not enough space',
+  'not-immutable': () => 'copies are not protected from deletion',
+  'not-restorable': () => 'guests cannot be restored with the current credentials',
+  'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
+  'replica-damaged': (noun) => `damaged ${noun}`,
+  'rows-lost': () => 'database lost most of its rows',
+  'shared-disk': () => 'copies are not on a separate disk',
+  'size-dropped': () => 'backup is much smaller',
+  'source-warning': () => 'backup finished with a warning',
+}
+
+/** Notices that may mean lost data. Their alerts are critical, although the backup itself succeeded. */
+const DATA_LOSS: ReadonlySet<FindingKind> = new Set(['files-corrupted', 'files-lost', 'rows-lost'])
+
+/** Returns the alert for a finding. Its next step is the finding's own command, or else the command that acknowledges the finding. */
+export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
+  const {destination, holds = [], id, kind, message} = finding
+  const name = nameOf(finding)
+  const {explanations, step} = splitAdvice(finding.nextStep)
+  const lines = [message, ...explanations, ...(holds.length > 0 ? ['The backup from before is held.'] : [])]
+  const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
+  if (step !== undefined && canAcknowledge(finding)) lines.push(`${purpose}, acknowledge finding ${id}.`)
+  const fallback = canAcknowledge(finding)
+    ? nextStep(purpose, 'autopilot', 'ack', id)
+    : nextStep('To see more', 'autopilot', 'status')
+  const lastRun = autopilot.state.lastStep(name, destination === undefined ? 'backup' : 'copy')
+  return {
+    ...subjectOf(finding),
+    event: eventOf(finding),
+    severity: severityOf(finding),
+    name,
+    title: TITLES[kind](destination === undefined ? 'backup' : 'copy'),
+    body: lines.join('\n'),
+    nextStep: step ?? fallback,
+    outage: kind === 'backup-too-old' ? outageBehind(autopilot, lastRun) : undefined,
+  }
+}
+
+function eventOf({kind, severity}: Finding): ProblemEvent {
+  if (kind === 'backup-too-old') return 'backup_stale'
+  if (kind === 'prune-failed') return 'copies_kept'
+  return severity === 'problem' ? 'backup_failed' : 'backup_notice'
+}
+
+function severityOf({destination, kind, severity}: Finding): Severity {
+  // An overdue copy is only a warning, because the primary destination still has a recent backup.
+  if (kind === 'backup-too-old' && destination !== undefined) return 'warning'
+  return severity === 'problem' || DATA_LOSS.has(kind) ? 'critical' : 'warning'
+}
+
+/** Returns the name that alerts use for a finding: `db`, or `db@usb` for a finding about a copy. */
+export function nameOf({destination, service}: Finding): string {
+  return [service, destination].filter(Boolean).join('@') || PRIMARY
+}
+
+/** Returns the key of a finding in the outbox. Service names contain no `#`, so the key never collides with a failed backup run. */
+export function subjectOf({id}: Finding) {
+  return {topic: 'backup', id: `#${id}`} as const
+}
+
+export function plural(noun: 'backup' | 'copy'): string {
+  return noun === 'copy' ? 'copies' : 'backups'
+}

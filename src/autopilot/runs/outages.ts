@@ -1,0 +1,32 @@
+import type {Autopilot} from '../autopilot.js'
+import {healthStep, type ProblemAlert} from '../channels/alert.js'
+import {monitored, silenceOf, type Monitored} from '../settings/monitored.js'
+import type {ProblemEvent} from '../settings/notification.js'
+import type {Step} from '../state/state.js'
+
+/** Returns the alert for the outage that a failed run step reports: of the cluster API, the quorum, a node or a required service. */
+export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
+  const {dependency, kind, message, node, reason} = result
+  if (typeof dependency === 'string') return alert('service_down', monitored('service', dependency), String(message))
+  if (reason === 'not-connected' || reason === 'lost')
+    return alert('service_down', monitored('api'), silenceOf(String(message)))
+  if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
+  if (kind !== 'node-offline' || typeof node !== 'string') return undefined
+  return alert('node_down', monitored('node', node), `${node} is offline`)
+}
+
+function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAlert {
+  return {event, name: subject.name, body, nextStep: healthStep(subject)}
+}
+
+/**
+ * Returns the name of the outage that explains why a run step failed, such as `node pve2`. Either the step reports the outage, or the
+ * health checks have found that the outage affects the step's service or storage. An outage never explains a failed verification.
+ */
+export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
+  if (step === undefined || step.outcome === 'ok' || step.result?.['kind'] === 'check-failed') return undefined
+  const {storage} = step.result ?? {}
+  const needed = [step.service, ...(typeof storage === 'string' ? [monitored('storage', storage).name] : [])]
+  const results = health.last()
+  return reportedOutage(step)?.name ?? needed.map((name) => results.get(name)?.cause?.name).find(Boolean)
+}

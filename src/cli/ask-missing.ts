@@ -14,7 +14,7 @@ export interface Typed {
 }
 
 export interface Line {
-  /** `homelab proxmox vm show` */
+  /** The program and command name, e.g. `homelab proxmox vm show`. */
   readonly words: readonly string[]
   readonly command: Pick<Command.Class, 'args' | 'flags'>
   /** Folder of the package. */
@@ -31,10 +31,9 @@ export interface Completed {
 }
 
 /**
- * Asks the questions of a command, then for its other required arguments and flags. Questions without choices get those
- * that the shell completes.
- *
- * @returns undefined if the first question was left with Escape
+ * Asks a command's own questions, then prompts for its other required arguments and flags. A question without choices
+ * offers the shell completion candidates.
+ * @returns undefined if the user pressed Escape at the first question
  */
 export async function askMissing(
   {command, names: folder, root, signal, words}: Line,

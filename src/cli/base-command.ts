@@ -66,7 +66,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #pve: Promise<Pve> | undefined
   readonly #connectionNotes = new ConnectionNotes((text) => this.note(text))
   readonly #closers: (() => Promise<void> | void)[] = []
-  /** Of successful tasks. */
+  /** Warnings from tasks that succeeded. */
   readonly #warnings: string[] = []
 
   /** Reuses the loaded configuration, which oclif would otherwise load again. */
@@ -129,7 +129,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return value
   }
 
-  /** Returns the value of a Result. If it is a Failure, the command ends. */
+  /** Returns the value of a Result, or ends the command with its failure. */
   unwrap<T>(result: Result<T, Failure>): T
   unwrap<T>(result: PromiseLike<Result<T, Failure>> | ResultAsync<T, Failure>): Promise<T>
   unwrap<T>(result: PromiseLike<Result<T, Failure>> | Result<T, Failure>): Promise<T> | T {
@@ -165,7 +165,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return this.#connection
   }
 
-  /** Starts the record of this command for `history` and `undo`. It is loaded with the first write request. */
+  /**
+   * Starts the record of this command for `history` and `undo`. The history module is loaded on the first write
+   * request.
+   */
   async #record(): Promise<Recording> {
     const {Recording} = await import('./history/recording.js')
     const command = this.commandWords.slice(this.commandWords[0] === 'proxmox' ? 1 : 0).join(' ')
@@ -260,7 +263,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (this.format === 'table') this.runtime.stdout.write(`${printableLines(text)}\n`)
   }
 
-  /** On stderr, unless `--quiet`. */
+  /** Prints a note to stderr, unless `--quiet` is set. */
   note(text: string): void {
     if (!this.globals.quiet) this.progress.note(text)
   }
@@ -270,17 +273,17 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (this.globals.verbose || this.globals.debug) this.progress.note(text)
   }
 
-  /** On stderr, unless `--quiet`. */
+  /** Prints a warning to stderr, unless `--quiet` is set. */
   async warning(text: string): Promise<void> {
     if (!this.globals.quiet) await reportLine('warning', text, this.runtime)
   }
 
-  /** Warns if the clocks of server and computer differ, for commands that compare ages. */
+  /** Warns if the server's clock differs from this machine's, for commands that compare ages. */
   protected async warnOfClocks(): Promise<void> {
     const aheadMs = (await this.connection()).serverTime() - this.runtime.now()
     if (Math.abs(aheadMs) <= CLOCK_TOLERANCE_MS) return
     const apart = `${Math.round(Math.abs(aheadMs) / 60_000)} minutes ${aheadMs > 0 ? 'ahead of' : 'behind'}`
-    await this.warning(`the server clock is ${apart} the clock of this computer; ages are based on the server clock`)
+    await this.warning(`the server clock is ${apart} the clock of this machine; ages are based on the server clock`)
   }
 
   /** Warns about missing privileges if a list is empty, because Proxmox VE omits what a login may not see. */
@@ -291,7 +294,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (remark !== undefined) await this.warning(remark)
   }
 
-  /** Adds the missing privilege to a refusal, and the command that grants it. */
+  /** Adds the missing privilege, and the command that grants it, to a permission failure. */
   async withGrant(failed: Failure): Promise<Failure> {
     if (failed.kind !== 'permission' || this.#pve === undefined) return failed
     const {explainRefusal} = await import('./access/refusal.js')
@@ -344,7 +347,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   protected override async catch(error: Error): Promise<void> {
-    // From this.exit().
+    // The error was thrown by `this.exit()`.
     if (error instanceof Errors.ExitError) throw error
     if (this.interruption.stopped === 'stdout-closed') return
     const failed = await this.withGrant(await this.#failureFor(error))

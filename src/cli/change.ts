@@ -135,7 +135,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const {'dry-run': isPreview = false, 'print-native': isNative = false, yes: isAgreed = false} = flags
     const [only] = change.several ? [] : change.targets
     const asks = text.question !== undefined && !isAgreed
-    // Otherwise each change is planned when it is the target's turn.
+    // Plan all targets now if the plans are needed first. Otherwise each change is planned just before it is made.
     if (isPreview || isNative || asks || change.review !== undefined || only !== undefined) {
       await this.fanOut(change.targets, (target) => this.plan(target))
       const planned = change.targets.flatMap((target) => this.#planned.get(target) ?? [])
@@ -264,7 +264,7 @@ class Change<T, P extends object, D extends TaskResult> {
       flags.wait === false ? values.flatMap(({upid, task}) => (task === undefined ? (upid ?? []) : [])) : []
     const open = isStopped ? [...new Set([...left, ...running])] : stopped === undefined ? started : []
     if (open.length > 0) {
-      const what = isStopped ? `${stopped}; to wait for what is still running` : 'to wait for these tasks'
+      const what = isStopped ? `${stopped}; to wait for the running tasks` : 'to wait for these tasks'
       command.note(`${what}: homelab proxmox task wait ${shellLine(open)}`)
     }
 

@@ -34,7 +34,11 @@ export interface Caller {
   readonly aroundWrite?: AroundWrite | undefined
 }
 
-/** @param onUnapproved called if parts of a project file are ignored */
+/**
+ * Loads the configuration and selects the context. Fails with `config-invalid` for an invalid or missing configuration,
+ * and with `not-found` for an unknown context.
+ * @param onUnapproved called if parts of a project file are ignored
+ */
 export function loadContext(
   environment: AppEnvironment,
   name: string | undefined,
@@ -48,7 +52,11 @@ export function loadContext(
   )
 }
 
-/** Reads the certificate and the credentials. Nothing is sent yet. */
+/**
+ * Prepares a connection from the context's certificate and credentials, without sending anything. Fails with
+ * `authentication` if the context has no login, and with `config-invalid` if the endpoints, the CA file or the secret
+ * are missing or unusable.
+ */
 export function connect(context: ContextSettings, caller: Caller): ResultAsync<Connection, Failure> {
   if (context.endpoints.length === 0) {
     return failAsync('config-invalid', `context "${context.name}" has no endpoints`, {hint: 'add the URL of a node'})

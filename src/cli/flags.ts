@@ -28,25 +28,28 @@ export const durationFlag = Flags.custom<number>({helpValue: 'DURATION', parse: 
 const sizeFlagIn = (unit: SizeUnit) =>
   Flags.custom<number>({helpValue: 'SIZE', parse: parsedBy((text) => parseSize(text, {unit}))})
 
-/** The size of a file (`512M`, `4GiB`); a number alone is bytes, as `stat` prints them. */
+/** A file size flag (`512M`, `4GiB`). A plain number means bytes, as `stat` prints them. */
 export const fileSizeFlag = sizeFlagIn('B')
 
-/** Memory; a number alone is MiB. Its value is in bytes, as that of `diskSizeFlag`. */
+/** A memory flag. A plain number means MiB, and the parsed value is in bytes. */
 export const memoryFlag = sizeFlagIn('MiB')
 
-/** The size of a disk; a number alone is GiB. */
+/** A disk size flag. A plain number means GiB, and the parsed value is in bytes. */
 export const diskSizeFlag = sizeFlagIn('GiB')
 
-/** A limit per second; a number alone is KiB, like Proxmox VE's `bwlimit`, and 0 is no limit. Its value is in KiB. */
+/**
+ * A bandwidth flag. A plain number means KiB/s, like Proxmox VE's `bwlimit`, and 0 means no limit. The parsed value is
+ * in KiB/s.
+ */
 export const bandwidthFlag = Flags.custom<number>({
   helpValue: 'SIZE',
   parse: parsedBy((text) => parseSize(text, {unit: 'KiB'}).map((bytes) => Math.ceil(bytes / 1024))),
 })
 
-/** A date or how long ago; `momentAt` makes it a Date. */
+/** A flag for a date or a relative time. `momentAt` converts its value to a Date. */
 export const momentFlag = Flags.custom<Moment>({helpValue: 'WHEN', parse: parsedBy(parseMoment)})
 
-/** `a,b`: one or more of the choices. */
+/** A flag for a comma-separated list of choices. */
 export const choicesFlag = <T extends string>({
   choices,
   description,
@@ -77,7 +80,7 @@ export const countFlag = Flags.custom<number, {min?: number; max?: number}>({
   },
 })
 
-/** `a,b,c`, as a list without blanks and empty parts. */
+/** A flag for a comma-separated list. Items are trimmed, and empty items are dropped. */
 const commaList = Flags.custom<string[]>({
   parse: async (text) =>
     text

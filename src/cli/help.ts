@@ -141,7 +141,7 @@ export class CommandPage extends CommandHelp {
   }
 }
 
-/** Adds flags, arguments and examples to the commands; the build has moved them to a separate file. */
+/** Adds flags, arguments and examples to the commands. The build moves these details to a separate file. */
 function describeCommands({commands, plugins, root}: Interfaces.Config): void {
   // Commands from the sources already have their details.
   if (![...plugins.values()].some((plugin) => plugin.hasManifest)) return

@@ -6,7 +6,7 @@ import {CommandError} from './command-error.js'
 import {READING} from './hooks/other-words.js'
 
 export interface CommandLine {
-  /** `homelab proxmox vm create` */
+  /** The program and command name, e.g. `homelab proxmox vm create`. */
   readonly command: string
   /** Names without dashes. */
   readonly flags: readonly string[]
@@ -64,7 +64,7 @@ export function meantFlag(typed: string, flags: readonly string[]): string | und
     flags.includes(flag.split(' ')[0] ?? ''),
   )
   const parts = (flag: string) => flag.match(DECISIVE)?.join() ?? ''
-  // for example `--nonewer-than`
+  // Detects a negation without its hyphen, as in `--nonewer-than`.
   const isNegated = (flag: string) => typed.length > flag.length && typed.endsWith(flag)
   const alike = flags.filter((flag) => flag[0] === typed[0] && parts(flag) === parts(typed) && !isNegated(flag))
   return known ?? closest(typed, alike, typed.length < 8 ? 1 : 2)
@@ -130,7 +130,7 @@ interface OclifError extends Error {
 export function failureOf(error: unknown, line: CommandLine): Failure {
   if (error instanceof CommandError) return error.failure
   if (!(error instanceof Error)) return unexpected(String(error))
-  // Ctrl-C at a prompt
+  // The user pressed Ctrl-C at a prompt.
   if (error.name === 'ExitPromptError' || error.name === 'AbortPromptError') return failure('interrupted', 'cancelled')
   return usageFailureOf(error, line) ?? unexpected(error.message)
 }

@@ -9,7 +9,10 @@ import type {ApprovedProject} from '../domain/access/approved-project.js'
 import {failure, type Failure} from '../domain/failure.js'
 import {shellWord} from '../domain/text/shell-words.js'
 
-/** Running jobs still need an older copy, and so does a daemon that has rejected the newer versions as invalid. */
+/**
+ * Number of approved copies to keep. Running jobs still need an older copy, and so does a daemon that has rejected the
+ * newer versions as invalid.
+ */
 const KEPT_COPIES = 10
 
 /** Returns the approved version of a config file, its `services.d` and its `plugins.d`. Undefined if it was never approved. */
@@ -40,7 +43,7 @@ function locate(file: string, copy: string, digest: string): Result<string, Fail
   try {
     // The digest does not cover permissions, and `chmod +x` needs no new approval.
     if (!hasCopy || modesOf(copy) !== modesOf(file)) writeCopy(file, copy, digest)
-    // This fails on a file system that is mounted with noexec.
+    // The plugins in the copy are not executable if the file system is mounted with noexec.
     for (const program of filesOf(copy).filter((name) => (modeOf(name) & 0o100) !== 0))
       fs.accessSync(program, fs.constants.X_OK)
     return ok(copy)

@@ -4,12 +4,15 @@ import path from 'node:path'
 
 export const AUTOPILOT_FILE = 'homelab-autopilot.yaml'
 
-/** True if there is a file, and not e.g. a link to something without an end. */
+/** True for a regular file, and false for e.g. a link to an endless device such as /dev/zero. */
 export function isFile(file: string): boolean {
   return fs.statSync(file, {throwIfNoEntry: false})?.isFile() === true
 }
 
-/** An autopilot file with the services and plugins next to it, and everything that plugins may load: files in folders beside them. */
+/**
+ * Lists an autopilot config file, the services and plugins next to it, and the files in neighbouring folders that
+ * plugins may load.
+ */
 export function filesOf(file: string): string[] {
   const project = path.dirname(file)
   const known = new Set<string>()
@@ -24,7 +27,8 @@ export function filesOf(file: string): string[] {
     }
 
     if (!stats.isFile()) return []
-    // A plugin that is a link finds its libraries beside its target. Only those in the project come from its author.
+    // A symlinked plugin loads its libraries from beside its target. Only targets inside the project come from the
+    // project's author.
     const isLinked = path.dirname(real) !== fs.realpathSync(path.dirname(entry))
     const isOurs = real.startsWith(`${fs.realpathSync(project)}${path.sep}`)
     return [entry, ...(isLinked && isOurs ? found(path.dirname(real)) : [])]

@@ -48,7 +48,7 @@ export interface ContextSettings {
   readonly defaults: CreationDefaults
   /** Overrides of the defaults, by node. */
   readonly nodes: Readonly<Record<string, CreationDefaults>>
-  /** Highest share of a node's memory to promise to guests (1 is all); see `PlacementPolicy`. */
+  /** Maximum fraction of a node's memory to allocate to guests (1 means all); see `PlacementPolicy`. */
   readonly memoryCeiling?: number
   /** SSH settings, for the few tasks that the API cannot do. */
   readonly ssh?: SshSettings

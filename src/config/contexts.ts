@@ -14,7 +14,7 @@ export type NewLogin =
   | {readonly kind: 'token'; readonly id: string; readonly secret: SecretSource}
   | {readonly kind: 'password'; readonly username: string; readonly password?: SecretSource | undefined}
 
-/** A secret value is written to a separate file (0600), so that the configuration can be shared. */
+/** A context to save. Its secret is written to a separate file (0600), so that the config file can be shared. */
 export interface NewContext {
   readonly name: string
   readonly endpoints: readonly string[]
@@ -41,8 +41,8 @@ const ADDRESS_KEYS = ['endpoints', 'fingerprint', 'caFile']
 const LOGIN_KEYS = ['token', 'user', 'password', 'passwordFile', 'passwordEnv', 'passwordCommand']
 
 /**
- * Writes a context into the user file.
- * @returns `already-exists` if the context exists and `replace` is false
+ * Writes a context into the user's config file. Fails with `already-exists` if the context exists and `replace` is
+ * false, and otherwise like `editConfiguration`.
  */
 export function putContext(
   environment: AppEnvironment,
@@ -72,7 +72,7 @@ export function putContext(
 }
 
 /**
- * Removes a context and its stored secret.
+ * Removes a context and its stored secret. Fails like `editConfiguration`.
  * @returns false if the context was not in the file
  */
 export function removeContext(environment: AppEnvironment, name: string, file: string): ResultAsync<boolean, Failure> {
@@ -88,7 +88,7 @@ export function removeContext(environment: AppEnvironment, name: string, file: s
 }
 
 /**
- * Removes the login from a context, and deletes the stored secret.
+ * Removes the login from a context, and deletes the stored secret. Fails like `editConfiguration`.
  * @returns false if there was no login
  */
 export function forgetLogin(environment: AppEnvironment, name: string, file: string): ResultAsync<boolean, Failure> {
@@ -102,7 +102,10 @@ export function forgetLogin(environment: AppEnvironment, name: string, file: str
   })
 }
 
-/** Checks that the configuration can be written. Call this before creating a token, whose secret would otherwise be lost. */
+/**
+ * Fails with `config-invalid` if the config folder is not writable. Call this before creating a token, whose secret
+ * would otherwise be lost.
+ */
 export function checkWritable(environment: AppEnvironment): Result<void, Failure> {
   const folder = secretsFolder(environment)
   const file = path.join(folder, `${environment.unique()}.tmp`)
@@ -120,7 +123,7 @@ export function checkWritable(environment: AppEnvironment): Result<void, Failure
   }
 }
 
-/** Adds defaults for new guests on one node to a context. */
+/** Adds defaults for new guests on one node to a context. Fails like `editConfiguration`. */
 export function keepNodeDefaults(
   environment: AppEnvironment,
   {file, name}: {readonly file: string; readonly name: string},
@@ -133,7 +136,10 @@ export function keepNodeDefaults(
   })
 }
 
-/** Makes a context the current one, in the user file. */
+/**
+ * Makes a context the current one in the user's config file. Fails with `not-found` for an unknown context, and
+ * otherwise like `editConfiguration`.
+ */
 export function setCurrentContext(
   environment: AppEnvironment,
   name: string,
@@ -208,7 +214,7 @@ function mapAt(document: Document, key: string): YAMLMap {
   return created
 }
 
-/** New keys go to the top. */
+/** Sets a key in a YAML map. A new key is inserted at the top. */
 function setFirst(document: Document, key: string, value: string): void {
   const isNew = !document.has(key)
   document.set(key, value)

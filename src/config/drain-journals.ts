@@ -86,11 +86,15 @@ export class DrainJournalFile {
   }
 }
 
-/** Undefined if the file does not exist. */
+/**
+ * Reads a saved drain plan; undefined if the file does not exist. Fails with `unexpected` if it is unreadable, and with
+ * `config-invalid` if its content is invalid.
+ */
 export function readDrainPlan(file: string): Result<SavedDrainPlan | undefined, Failure> {
   return readChecked(file, plan) as Result<SavedDrainPlan | undefined, Failure>
 }
 
+/** Saves a drain plan. Fails with `unexpected` if the file cannot be written. */
 export function writeDrainPlan(file: string, saved: SavedDrainPlan, unique: string): Result<void, Failure> {
   const checked = plan.parse(saved)
   return writing(file, () => replaceFile(file, `${JSON.stringify(checked, undefined, 2)}\n`, unique))

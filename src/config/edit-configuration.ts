@@ -12,13 +12,14 @@ import type {AppEnvironment} from './locations.js'
 import {withFileLock} from './file-lock.js'
 import {replaceFile} from './replace-file.js'
 
-/** Changes the document in place; an err leaves the file as it is. */
+/** Changes a YAML document in place. If it returns a failure, the file is not written. */
 export type Edit = (document: Document) => Result<void, Failure>
 
 /**
- * Changes a configuration file, and keeps its comments and the order of its keys. Only one process can write at a time. The file
- * is replaced atomically, and only if the result is valid. A missing file is created with mode 0600, and its folder with mode
- * 0700.
+ * Changes a configuration file, and keeps its comments and the order of its keys. Only one process can write at a time.
+ * The file is replaced atomically, and only if the result is valid. A missing file is created with mode 0600, and its
+ * folder with mode 0700. Fails with `config-invalid` if the file is invalid, unsafe or not writable, with `locked` if
+ * another process keeps it locked, or with the failure of the edit.
  */
 export function editConfiguration(file: string, environment: AppEnvironment, edit: Edit): ResultAsync<void, Failure> {
   // The file may be a symbolic link, e.g. of a dotfile manager. The target is changed, so that the link remains.

@@ -18,8 +18,8 @@ export function guardFile(file: string, uid: number | undefined): Problem[] {
 const MAX_PROJECT_BYTES = 2 ** 16
 
 /**
- * Problems of a file that a stranger may have written, e.g. in a cloned repository. It could be a link to something without an end,
- * or keep the parser busy for minutes.
+ * Checks a project file that may be untrusted, e.g. in a cloned repository. It could link to an endless device, or keep
+ * the parser busy for minutes.
  */
 export function guardProjectFile(file: string): Problem[] {
   const stats = fs.statSync(file)

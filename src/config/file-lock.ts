@@ -6,12 +6,16 @@ import {fail, type Failure} from '../domain/failure.js'
 import {systemClock} from '../domain/time/clock.js'
 import {until} from '../domain/time/until.js'
 
-/** Age in ms from which a lock belongs to a process that died. Writing takes only milliseconds. */
+/** Age in ms after which a lock counts as abandoned by a dead process. Writing takes only milliseconds. */
 const STALE_MS = 10_000
 const RETRY_MS = 15
 const GIVE_UP_MS = 20_000
 
-/** Does work while no other process holds the lock file. Waits until the lock is free, and replaces locks of dead processes. */
+/**
+ * Runs a function while holding a lock file. Waits until the lock is free, and replaces locks of dead processes. Fails
+ * with `locked` if the wait times out, with `config-invalid` if the lock cannot be created, or with the function's
+ * failure.
+ */
 export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Failure>>): ResultAsync<T, Failure> {
   return new ResultAsync(
     (async () => {

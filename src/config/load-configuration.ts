@@ -11,12 +11,18 @@ import {isApproved, unapprovedParts, withoutUnapproved} from './project-approval
 import {projectFile} from './project-file.js'
 import {SettingsCache, stampOf} from './settings-cache.js'
 
-/** Merges the user file and the closest project file, and reports the problems of both. Missing files are allowed. */
+/**
+ * Merges the user's config file and the closest project file. Missing files are allowed. Fails with `config-invalid`
+ * and the problems of both files.
+ */
 export function loadConfiguration(environment: AppEnvironment): ResultAsync<Configuration, Failure> {
   return new ResultAsync(load(environment))
 }
 
-/** The closest project file, including unapproved settings. */
+/**
+ * Loads the closest project file, including unapproved settings. Fails with `config-invalid` if it is invalid, unsafe
+ * or unreadable.
+ */
 export function loadProjectFile(
   environment: AppEnvironment,
 ): ResultAsync<{readonly file: string; readonly settings: FileSettings} | undefined, Failure> {
@@ -83,7 +89,7 @@ function unreadable(file: string, error: unknown): Problem {
   return {file, message: `cannot be read (${code})`, remedy: `check its permissions: ls -l ${file}`}
 }
 
-/** Merges contexts as a whole: half of one cluster's settings must not mix with another's. */
+/** Merges two config files. Each context is taken as a whole, so that the settings of two clusters never mix. */
 function merge(user: FileSettings, project: FileSettings, files: readonly string[]): Configuration {
   const currentContext = project.currentContext ?? user.currentContext
   const images = {...user.images, ...project.images}

@@ -1,12 +1,12 @@
 import {failure, type Failure} from '../domain/failure.js'
 
-/** Something wrong in a configuration file. */
+/** A problem in a config file. */
 export interface Problem {
   readonly file: string
-  /** From 1; absent where the problem is the file itself. */
+  /** Line number, starting at 1; absent if the problem concerns the whole file. */
   readonly line?: number
   readonly column?: number
-  /** `contexts.lab.endpoints`; absent at the top. */
+  /** Path of the key, e.g. `contexts.lab.endpoints`; absent at the top level. */
   readonly path?: string
   readonly message: string
   readonly remedy: string

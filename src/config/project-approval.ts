@@ -25,7 +25,7 @@ export function unapprovedParts(
   return Object.values(parts).some((names) => names.length > 0) ? {file, ...parts} : undefined
 }
 
-/** Settings that need approval. */
+/** Removes the settings that need approval. */
 export function withoutUnapproved({contexts: _, images: _images, machineClasses, ...rest}: FileSettings): FileSettings {
   return {
     ...rest,
@@ -44,7 +44,10 @@ export function approvedDigest(file: string, environment: AppEnvironment): strin
   return approvals(environment)[file]
 }
 
-/** Approves the current content of a project file. Without a digest, the approval is withdrawn. */
+/**
+ * Approves the current content of a project file. Without a digest, the approval is withdrawn. Fails like
+ * `withFileLock`.
+ */
 export function approve(
   file: string,
   digest: string | undefined,

@@ -9,8 +9,8 @@ import type {Problem} from './problem.js'
 import type {Folders} from './format/settings-of.js'
 
 /**
- * Reads and validates a YAML or JSON config file. Throws if the file cannot be read. This is a separate module so that
- * yaml and zod are loaded only when a file has changed.
+ * Reads and validates a YAML or JSON config file. Fails with the problems in its content, and throws if it cannot be
+ * read. This is a separate module so that yaml and zod are loaded only when a file has changed.
  */
 export function readSettingsFile(folders: Folders): Result<FileSettings, Problem[]> {
   const bytes = readFileSync(folders.file)

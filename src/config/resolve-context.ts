@@ -11,11 +11,12 @@ type Environment = Readonly<Record<string, string | undefined>>
 export const ENVIRONMENT_CONTEXT = 'environment'
 
 /**
- * Chooses the cluster to connect to, in this order: the context named by the flag or by `HOMELAB_CONTEXT`; the cluster in
- * `HOMELAB_ENDPOINTS`; the current context; the only context. The variables `HOMELAB_ENDPOINTS`, `HOMELAB_FINGERPRINT`,
- * `HOMELAB_CA_FILE`, `HOMELAB_TOKEN_ID` + `HOMELAB_TOKEN_SECRET` and `HOMELAB_USER` + `HOMELAB_PASSWORD` each replace a part of a
- * named context. If no context is named, endpoints from the environment never get credentials from a file.
- * @returns `not-found` for an unknown name, `config-invalid` if there is no context to choose or a variable is invalid
+ * Chooses the cluster to connect to, in this order: the context named by the flag or by `HOMELAB_CONTEXT`; the cluster
+ * in `HOMELAB_ENDPOINTS`; the current context; the only context. The variables `HOMELAB_ENDPOINTS`,
+ * `HOMELAB_FINGERPRINT`, `HOMELAB_CA_FILE`, `HOMELAB_TOKEN_ID` + `HOMELAB_TOKEN_SECRET` and `HOMELAB_USER` +
+ * `HOMELAB_PASSWORD` each replace a part of a named context. If no context is named, endpoints from the environment
+ * never get credentials from a file. Fails with `not-found` for an unknown name, and with `config-invalid` if there is
+ * no context to choose or a variable is invalid.
  */
 export function resolveContext(
   configuration: Configuration,

@@ -21,7 +21,10 @@ export interface SecretEnvironment {
   readonly isMultiLine?: boolean
 }
 
-/** Reads the first line of a secret's source, like the output of `pass`. Errors never contain the value. */
+/**
+ * Reads a secret from its source. Only the first line counts, as in the output of `pass`. Fails with `config-invalid`
+ * if the source is missing, empty, unsafe or fails. Errors never contain the value.
+ */
 export function resolveSecret(source: SecretSource, environment: SecretEnvironment): ResultAsync<Secret, Failure> {
   const read = readerOf(environment)
   switch (source.kind) {
@@ -131,7 +134,10 @@ function readerOf({isMultiLine}: SecretEnvironment): typeof firstLine {
       .map((text) => new Secret(text.trim()))
 }
 
-/** Returns the first line. Errors do not contain the value. */
+/**
+ * Returns the first line as a secret. Fails with `config-invalid` if it is empty, and with `usage` if the data is not
+ * text. Errors never contain the value.
+ */
 export function firstLine(bytes: Uint8Array, source: string): Result<Secret, Failure> {
   return decodeText(bytes, source)
     .mapErr((failed): Failure => ({...failed, kind: 'config-invalid'}))

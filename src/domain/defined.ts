@@ -3,7 +3,10 @@ export type Defined<T> = {readonly [K in Exclude<keyof T, Optional<T>>]: T[K]} &
   readonly [K in Optional<T>]?: Exclude<T[K], undefined>
 }
 
-/** The fields that have a value: in JSON and in optional properties, what is missing is absent instead of undefined. A loop, because lists call it ten thousand times. */
+/**
+ * Removes the fields whose value is undefined, so that they are absent in JSON and in optional properties. Uses a loop
+ * for speed, because list commands call it ten thousand times.
+ */
 export function defined<T extends object>(fields: T): Defined<T> {
   const kept: Partial<T> = {}
   for (const key in fields) if (fields[key] !== undefined) kept[key] = fields[key]

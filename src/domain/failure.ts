@@ -60,11 +60,12 @@ export function failure(kind: FailureKind, message: string, extras: Omit<Failure
   return {kind, message, ...extras}
 }
 
-/** Returns a failure as a Result. */
+/** Returns a failed Result. Takes the arguments of `failure`. */
 export function fail<T = never>(...what: Parameters<typeof failure>): Err<T, Failure> {
   return err(failure(...what))
 }
 
+/** Returns a failed ResultAsync. Takes the arguments of `failure`. */
 export function failAsync<T = never>(...what: Parameters<typeof failure>): ResultAsync<T, Failure> {
   return errAsync(failure(...what))
 }

@@ -54,7 +54,7 @@ export interface Guest extends Usage {
   readonly pool?: string
   readonly lock?: string
   readonly haState?: string
-  /** Received bytes since the start of the guest; the counters below count from there too. */
+  /** Bytes received since the guest started. The other counters start at the same time. */
   readonly netInBytes?: number
   readonly netOutBytes?: number
   readonly diskReadBytes?: number
@@ -74,12 +74,12 @@ export function guestOnNode(guest: GuestOnNode): GuestOnNode {
   return {...guestRef(guest), node: guest.node}
 }
 
-/** `VM`, `container`, or `guest` for either. */
+/** Returns the noun for messages: `VM`, `container`, or `guest` for either. */
 export function guestNoun(type: GuestType | undefined): string {
   return type === undefined ? 'guest' : type === 'qemu' ? 'VM' : 'container'
 }
 
-/** `web (VM 101)`, or `VM 101` without a name. */
+/** Names a guest in messages: `web (VM 101)`, or `VM 101` if it has no name. */
 export function guestLabel(guest: GuestRef): string {
   const numbered = `${guestNoun(guest.type)} ${guest.vmid}`
   return guest.name === undefined ? numbered : `${guest.name} (${numbered})`

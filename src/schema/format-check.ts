@@ -7,7 +7,9 @@ export interface FormatContext {
   readonly customCpuModels?: Pick<ReadonlySet<string>, 'has'>
 }
 
-/** Checks one value; returns the reason, with its final newline as Proxmox has it, or `undefined` when the value is right. */
+/**
+ * Checks one value. Returns the error message, with Proxmox's trailing newline, or `undefined` if the value is valid.
+ */
 export type FormatCheck = (value: string, context: FormatContext) => string | undefined
 
 export type FormatTable = Readonly<Record<string, FormatCheck>>
@@ -33,7 +35,7 @@ function fill(message: string, value: string): string {
   return `${message.replaceAll('$VALUE', () => value)}\n`
 }
 
-/** Proxmox's list separators: comma, semicolon, white space, and NUL (which then is the only one). */
+/** Splits a list as Proxmox does: at commas, semicolons and white space, or only at NUL if the text contains one. */
 export function splitList(text: string): string[] {
   if (text.includes('\0')) return text.split('\0').filter((item) => item !== '')
   return text

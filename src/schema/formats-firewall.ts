@@ -9,14 +9,17 @@ const SCOPED_ALIAS = new RegExp(`^(?:(?:dc|guest)/)?${ALIAS}$`)
 const MAX_NAME = 64
 const MAX_PORTS = 15
 
-/** The address arithmetic takes `10` and `10.1.2` for IPv4 addresses whose last octets are 0. */
+/** Pads a short IPv4 address such as `10` or `10.1.2` with zero octets, as Proxmox's address parser does. */
 function completed(text: string): string {
   return /^\d{1,3}(?:\.\d{1,3}){0,2}$/.test(text) ? [...text.split('.'), '0', '0', '0'].slice(0, 4).join('.') : text
 }
 
 const isAddress = (text: string): boolean => isIPv4(text) || (isIPv6(text) && !text.includes('%'))
 
-/** What is wrong with an address, network or range: the address arithmetic refuses host bits below the prefix. */
+/**
+ * Returns the error for an invalid address, network or range. Proxmox's address parser refuses host bits below the
+ * prefix.
+ */
 function addressProblem(text: string): string | undefined {
   const [from, to, ...more] = text.split(/\s*-\s*/).map((part) => completed(part))
   if (to !== undefined && more.length === 0 && isAddress(from!) && isAddress(to)) {

@@ -22,7 +22,7 @@ const hotplug: FormatCheck = (value) => {
 
 const startup: FormatCheck = (value) => {
   const parts = value.split(',').filter((part) => part.trim() !== '')
-  // Perl takes '' and '0' for false, so these are refused although each part would be fine.
+  // Perl treats '' and '0' as false, so Proxmox refuses these values although each part is valid.
   const isLegal = value !== '' && value !== '0' && parts.every((part) => /^(?:(?:order=)?|up=|down=)\d+$/.test(part))
   return isLegal ? undefined : 'unable to parse startup options\n'
 }

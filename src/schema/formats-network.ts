@@ -12,7 +12,7 @@ function isNetwork(value: string, isAddress: (text: string) => boolean, maximum:
   const network = /^(.+)\/(\d+)$/.exec(value)
   if (network === null || !isAddress(network[1]!)) return false
   const length = Number(network[2])
-  // Proxmox takes no prefix shorter than 8 bits.
+  // Proxmox accepts no prefix shorter than 8 bits.
   return length > 7 && length <= maximum
 }
 const isCidr4 = (value: string): boolean => isNetwork(value, isIPv4, 32)

@@ -15,7 +15,7 @@ const BASE_FORMATS: FormatTable = {
   ...STORAGE_FORMATS,
 }
 
-/** `SOURCE:TARGET` pairs, one default target, or `1` for "each to itself". */
+/** Checks a list of `SOURCE:TARGET` pairs, one default target, or `1`, which maps each source to itself. */
 function pairList(id: FormatCheck): FormatCheck {
   const entry = (item: string, context: FormatContext): string | undefined => {
     if (item === '1') return undefined

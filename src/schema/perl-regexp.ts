@@ -1,4 +1,4 @@
-/** What Perl's `$` means without modifiers: the end, or just before a final newline. */
+/** The equivalent of Perl's `$` without modifiers: the end of the text, or just before a final newline. */
 const END = String.raw`(?=\n?(?![\s\S]))`
 const ABSOLUTE_END = String.raw`(?![\s\S])`
 
@@ -6,7 +6,7 @@ function otherCase(char: string): string {
   return char === char.toLowerCase() ? char.toUpperCase() : char.toLowerCase()
 }
 
-/** The counterparts in the other case of the ASCII letters between two characters of a class. */
+/** Returns the opposite-case range for the ASCII letters in a range of a character class. */
 function foldedRange(from: string, to: string): string {
   let folded = ''
   for (const [first, last] of ['az', 'AZ']) {
@@ -46,8 +46,8 @@ function copyClass(pattern: string, start: number, ignoreCase: boolean): [text: 
 }
 
 /**
- * Rewrites a Perl regular expression, as Proxmox's schema holds them (`(?^:...)`, `(?^i:...)`, `\z`), as the source of a JavaScript one.
- * Covers the constructs that occur there, not all of Perl.
+ * Translates a Perl regular expression from Proxmox's schema (`(?^:...)`, `(?^i:...)`, `\z`) into JavaScript source.
+ * Covers only the constructs that occur in the schema.
  */
 export function translatePerlRegExp(pattern: string): string {
   const flags: boolean[] = []
@@ -93,7 +93,10 @@ export function translatePerlRegExp(pattern: string): string {
   return source
 }
 
-/** A `pattern` of the schema as Proxmox applies it: `^` before and `$` after the text, whatever alternatives it has at its top level. */
+/**
+ * Compiles a schema `pattern` as Proxmox applies it: with `^` and `$` added around the text, without grouping its
+ * top-level alternatives.
+ */
 export function schemaPattern(pattern: string): RegExp {
   return new RegExp(translatePerlRegExp(`^${pattern}$`))
 }

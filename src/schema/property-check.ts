@@ -5,7 +5,9 @@ import type {FormatContext} from './format-check.js'
 import {addError, hasErrors, MISSING, newErrors, type ParameterErrors, UNKNOWN} from './parameter-errors.js'
 import {PROPERTY_STRING_RULES} from './property-string-rules.js'
 
-/** A value as a handler gets it: integers, numbers and booleans (1 or 0) as numbers, everything else as text. */
+/**
+ * A value as an API handler receives it: integers, numbers and booleans (1 or 0) as numbers, everything else as text.
+ */
 export type ScalarValue = string | number
 export type ParameterValue = ScalarValue | readonly ScalarValue[]
 
@@ -14,15 +16,15 @@ const NUMBER = /^[+-]?(?:\d+\.\d*|\.\d+|\d+)(?:[eE][+-]?\d+)?\n?$/
 
 const isAbsent = (value: unknown): value is null | undefined => value === undefined || value === null
 
-/** What Perl calls the reference that a JSON value becomes. */
+/** Returns the name of the Perl reference type that a JSON value becomes. */
 function perlReference(value: object | boolean): string {
   if (typeof value === 'boolean') return 'JSON::PP::Boolean'
   return Array.isArray(value) ? 'ARRAY' : 'HASH'
 }
 
 /**
- * Checks one present value in Proxmox's order (type, format, pattern, lengths, bounds, enumeration), reports at most one problem, and returns the
- * value as a handler gets it.
+ * Checks one value in Proxmox's order (type, format, pattern, lengths, bounds, enumeration). Reports at most one
+ * problem, and returns the value as an API handler receives it.
  */
 export function checkValue(
   property: CompiledProperty,
@@ -106,13 +108,13 @@ function textProblem(
   return undefined
 }
 
-/** Inside property strings, unlike in parameters, words are booleans too. */
+/** Normalizes boolean words. Property strings accept them, but plain parameters do not. */
 function booleanText(text: string): string {
   if (/^(?:1|on|yes|true)$/i.test(text)) return '1'
   return /^(?:0|off|no|false)$/i.test(text) ? '0' : text
 }
 
-/** Reads the parts into key -> value, following aliases, or says why that is impossible. */
+/** Parses the parts of a property string into a map, resolving aliases. Returns the error message if that fails. */
 function readParts(properties: CompiledProperties, text: string): Record<string, string> | string {
   const values = Object.create(null) as Record<string, string>
   let bareKey: string | undefined
@@ -168,7 +170,7 @@ function requiresText(version: PveVersion, path: string): string {
     : `missing property - '${path}' requires this property`
 }
 
-/** What a property is for the instance at hand; `undefined` when it does not exist there. */
+/** Returns the variant of a property for the current instance type; `undefined` if that type lacks the property. */
 function variantOf(
   property: CompiledProperty,
   values: Readonly<Record<string, unknown>>,
@@ -179,8 +181,8 @@ function variantOf(
 }
 
 /**
- * Checks values against properties: presence, then each value, then what it requires, and unknown names. Returns the values as a handler gets them.
- * `path` is the prefix of their names in the errors, `''` for parameters.
+ * Checks an object against its properties: required keys, each value, dependencies between keys, and unknown keys.
+ * Returns the values as an API handler receives them. `path` prefixes the names in errors, and is `''` for parameters.
  */
 export function checkObject(
   properties: CompiledProperties,

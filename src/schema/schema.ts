@@ -29,7 +29,7 @@ export interface PropertySchema {
   readonly additionalProperties?: 0 | 1
   /** Property strings: the key of a part without `=`. */
   readonly default_key?: 1
-  /** Property strings: the key that this key is another spelling of. */
+  /** Property strings: the key that this key is an alias of. */
   readonly alias?: string
   /** Property strings: the key that receives the name used (`virtio=MAC` sets `model`). */
   readonly keyAlias?: string

@@ -4,7 +4,7 @@ import type {FormatContext} from './format-check.js'
 import {hasErrors, newErrors, type ParameterErrors} from './parameter-errors.js'
 import {checkObject, type ParameterValue} from './property-check.js'
 
-/** Parameters as a request brings them: texts, repeated keys as arrays, or any JSON value. */
+/** Unchecked request parameters: strings, arrays for repeated keys, or any JSON value. */
 export type RawParams = Readonly<Record<string, unknown>>
 
 /** Checked parameters: integers, numbers and booleans (1 or 0) as numbers, `array` parameters as arrays, the rest as text. */
@@ -54,7 +54,7 @@ function compileParameters({parameters, formats}: MethodSchema): CompiledParamet
       ),
     }
   }
-  // Without properties Proxmox looks at nothing, not even at unknown names.
+  // If a method declares no properties, Proxmox checks nothing, not even for unknown names.
   if (parameters.properties === undefined) return {kind: 'anything'}
   return {
     kind: 'properties',
@@ -64,8 +64,8 @@ function compileParameters({parameters, formats}: MethodSchema): CompiledParamet
 }
 
 /**
- * Since 8.0 a repeated key is joined for a list in text (`delete=a&delete=b` is `delete=a,b`), and a single value
- * becomes the only element of an array.
+ * Normalizes list parameters as Proxmox VE does since 8.0: a repeated key is joined for a text list
+ * (`delete=a&delete=b` is `delete=a,b`), and a single value becomes a one-element array.
  */
 function withLists(properties: CompiledProperties, raw: RawParams): RawParams {
   let changed: Record<string, unknown> | undefined

@@ -53,7 +53,7 @@ describe('console', () => {
     expect(typist.isRaw).to.equal(false)
     expect(stdout).to.equal('')
     expect(stderr).to.equal(
-      'connected to the console of dns (container 200). Leave it with Ctrl-]. Press Enter if nothing shows\n\r\nthe console of dns (container 200): left; programs there keep running\n',
+      'connected to the console of dns (container 200). Disconnect with Ctrl-]. Press Enter if the screen stays empty\n\r\nthe console of dns (container 200): disconnected; its programs keep running\n',
     )
     expect(posts()).to.deep.equal(['/nodes/pve1/lxc/200/termproxy'])
     const tasks = [...cluster.simulator.world.store.of('tasks').values()]
@@ -87,7 +87,7 @@ describe('console', () => {
     const typist = new Typist(['serial1\r\n', '\r'], ['db login: ', LEAVE])
     const {exitCode, stderr} = await sit(typist, ['vm', 'console', 'db'])
     expect(exitCode, stderr).to.equal(0)
-    expect(stderr).to.contain('Press Enter if nothing shows')
+    expect(stderr).to.contain('Press Enter if the screen stays empty')
   })
 
   it('types what is piped in, and leaves when nothing more is shown', async () => {
@@ -102,8 +102,8 @@ describe('console', () => {
     const {exitCode, stderr} = await sit(typist, argv)
     expect(exitCode, stderr).to.equal(0)
     expect(typist.shown).to.contain('root@dns:~# ')
-    expect(stderr).to.contain('left at the end of the input')
-    expect(stderr).not.to.contain('Leave it with')
+    expect(stderr).to.contain('disconnected at the end of the input')
+    expect(stderr).not.to.contain('Disconnect with')
   })
 
   it('is over when the guest stops, or its task is stopped', async () => {
@@ -129,7 +129,7 @@ describe('console', () => {
       const nobody = new Typist()
       nobody.isTerminal = false
       for (const [streams, flags, reason] of [
-        [nobody, [], 'stdin is not one'],
+        [nobody, [], 'stdin is redirected'],
         [new Typist(), ['--no-input'], '--no-input is set'],
       ] as const) {
         const {exitCode, stderr} = await sit(streams, ['lxc', 'console', 'dns', ...flags])

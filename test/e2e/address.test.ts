@@ -79,7 +79,7 @@ for (const pveVersion of RELEASES) {
       store.of('guests').update(103, {config: {...config, ipconfig0: 'ip=192.0.2.33/24,gw=192.0.2.1'}})
       const found = await vm('scratch')
       expect(found).to.include({stdout: '192.0.2.33\n', exitCode: 0})
-      expect(found.stderr).to.match(/from the configuration, because: .*VM 103 is not running/)
+      expect(found.stderr).to.match(/using the address in the configuration: .*VM 103 is not running/)
       expect((await vm('scratch', '--json')).json()).to.include({source: 'config', net: 'net0'})
     })
 

@@ -15,7 +15,7 @@ for (const pveVersion of RELEASES) {
     const about = {vmid: 100, name: 'db', node: 'pve1'}
 
     it('answers a ping', async () => {
-      expect(await agent('ping', 'db')).to.include({exitCode: 0, stdout: 'the guest agent of db answers\n'})
+      expect(await agent('ping', 'db')).to.include({exitCode: 0, stdout: 'the guest agent of db responds\n'})
       expect((await agent('ping', 'db', '--json')).json()).to.deep.equal({...about, answering: true})
     })
 

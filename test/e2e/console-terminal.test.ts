@@ -56,7 +56,7 @@ describe('consoles on a real terminal', () => {
     const pipe = path.join(folder, 'resize')
     expect(spawnSync('mkfifo', [pipe]).status).to.equal(0)
     const tty = open('proxmox lxc console dns', {before: `(read go < ${pipe}; stty rows 41 cols 121 < /dev/tty) &`})
-    await tty.sees('connected to the console of dns (container 200). Leave it with Ctrl-].')
+    await tty.sees('connected to the console of dns (container 200). Disconnect with Ctrl-].')
     await logIn()
     tty.type('echo grüße; \u001B[A\r')
     await tty.sees('grüße; ^[[A\r\n')
@@ -73,7 +73,7 @@ describe('consoles on a real terminal', () => {
     }
 
     tty.type(`half a line${LEAVE}`)
-    const last = await tty.sees('left; programs there keep running\r\n')
+    const last = await tty.sees('disconnected; its programs keep running\r\n')
     expect(last).to.contain('half a line')
     // The size has changed, so that only the rest can be the same.
     await tty.sees('EXIT=0\r\n')
@@ -86,7 +86,7 @@ describe('consoles on a real terminal', () => {
     session!.type(LEAVE)
     await endsWith(0)
     const again = open('proxmox ct console dns --escape ^A')
-    await again.sees('Leave it with Ctrl-A. Press Enter if nothing shows\n\r')
+    await again.sees('Disconnect with Ctrl-A. Press Enter if the screen stays empty\n\r')
     again.type(`${LEAVE}x\r`)
     await again.sees('command not found\r\n')
     again.type('whoami\r')

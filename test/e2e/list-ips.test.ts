@@ -50,7 +50,7 @@ for (const pveVersion of RELEASES) {
       expect(done.stdout).to.match(/\bdb .*running +10\.0\.0\.101/)
       expect(done.stdout).to.match(/\bgit .*running +- /)
       expect(done.stderr).to.equal(
-        'the addresses of 2 running VMs are not known: git (its guest agent does not answer), ci (its guest agent is not enabled)\n',
+        'the addresses of 2 running VMs are not known: git (its guest agent does not respond), ci (its guest agent is not enabled)\n',
       )
       const quiet = await cluster.run(['proxmox', 'vm', 'list', '--ips', '--json', '--quiet'])
       expect(quiet.stderr).to.equal('')

@@ -160,7 +160,7 @@ for (const pveVersion of NEWEST) {
       cluster.requests.length = 0
       const image = await create('sql', '--class', 'cloud')
       expect(image.exitCode).to.equal(2)
-      expect(image.result.error.message).to.contain('"cloud" uses a disk image, which only VMs can')
+      expect(image.result.error.message).to.contain('"cloud" uses a disk image, which works only for VMs')
       const template = await create('sql', '--class', 'vms')
       expect(template.exitCode).to.equal(5)
       expect(template.result.error.message)

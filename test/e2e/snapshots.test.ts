@@ -178,7 +178,7 @@ describe('snapshots', () => {
     expect(rows.find(({name}: {name: string}) => name === 'broken')).to.include({snapState: 'prepare'})
     expect((await done('list', 'far')).map(({name}: {name: string}) => name)).to.deep.equal(['current'])
     const shown = await cluster.run(['proxmox', 'snapshot', 'show', 'web', 'a1'])
-    expect(shown.stdout).to.contain('memory:').and.to.contain('what it is now').and.to.contain('cores: 1')
+    expect(shown.stdout).to.contain('memory:').and.to.contain('the current state').and.to.contain('cores: 1')
   })
 
   it('refuses what cannot be, before anything is sent', async () => {

@@ -18,10 +18,10 @@ const WIZARDS: Readonly<
 > = {
   'vm create': [
     'proxmox vm create --dry-run',
-    ['On which node', DOWN + DOWN + ENTER],
+    ['Which node', DOWN + DOWN + ENTER],
     ['Name of the VM', `web${ENTER}`],
     ['VMID', ENTER],
-    ['What is the VM made from', ENTER],
+    ['What should the VM be created', ENTER],
     ['Which template', ENTER],
     ['CPU cores', ESCAPE],
     // Back again.
@@ -29,7 +29,7 @@ const WIZARDS: Readonly<
     ['CPU cores', `4${ENTER}`],
     ['Memory', ENTER],
     ['Size of the disk', ENTER],
-    ['On which storage', ENTER],
+    ['Which storage', ENTER],
     ['Set up a user', DOWN + ENTER],
     ['User name', `ops${ENTER}`],
     ['IP address', ENTER],
@@ -45,7 +45,7 @@ const WIZARDS: Readonly<
     ['CPU cores', ENTER],
     ['Memory', ENTER],
     ['Size of the disk', ENTER],
-    ['On which storage', ENTER],
+    ['Which storage', ENTER],
     ['Which network', ENTER],
     ['Start the container', DOWN + ENTER],
     ['Create', ENTER],
@@ -55,19 +55,19 @@ const WIZARDS: Readonly<
   'job create': [
     'proxmox job create --id nightly --dry-run',
     ['Which guests', DOWN + ENTER],
-    ['Which ones', ` ${ENTER}`],
+    ['Select the guests', ` ${ENTER}`],
     ['When', ENTER],
-    ['On which storage', ENTER],
-    ['Which backups are kept', ENTER],
+    ['Which storage', ENTER],
+    ['Which backups should be kept', ENTER],
   ],
   'snapshot rollback': ['proxmox snapshot rollback --dry-run', ['Which guest', ENTER], ['To which snapshot', ENTER]],
   'backup restore': [
     'proxmox backup restore --dry-run',
     ['Which backup', ENTER],
-    ['What becomes of the guest', ENTER],
+    ['How do you want to restore', ENTER],
     // Back to the start: the whole command has a time in it, wherever a narrow terminal breaks it.
-    ['Name of the copy', ESCAPE],
-    ['What becomes of the guest', ESCAPE],
+    ['Name of the new guest', ESCAPE],
+    ['How do you want to restore', ESCAPE],
     ['Which backup', ESCAPE],
   ],
   'storage add': [

@@ -19,7 +19,10 @@ export const grantFlags = {
   token: textFlag('API token ID, e.g. ann@pve!scripts.', 'TOKEN'),
 }
 
-/** The ACL path of an argument: the path itself, or that of a guest. */
+/**
+ * Returns the ACL path for an argument, which is either a path or a guest. For a guest, fails with `not-found`,
+ * `ambiguous-name` or an API failure.
+ */
 export function accessPath(text: string, guests: GuestService): ResultAsync<string, Failure> {
   const isPath = /\/|^(access|mapping|nodes|pool|sdn|storage|vms)?$/.test(text)
   return isPath

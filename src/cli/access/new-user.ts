@@ -3,7 +3,10 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {Prompt} from '../terminal/prompt.js'
 
-/** Asks for the password of a new user of the realm pve. Without a terminal there is none, which `note` says. */
+/**
+ * Prompts for the password of a new user in the pve realm. Without a terminal, it sets no password and reports that
+ * through `note`. Fails with `interrupted` if the user cancels.
+ */
 export function askPasswordFor(
   id: string,
   prompt: Prompt,

@@ -10,12 +10,15 @@ interface Refused extends SettingSources {
   readonly commands: readonly KnownCommand[]
 }
 
-/** In a separate file, so that it is loaded only after a refusal. */
+/**
+ * Adds the missing privilege to a permission failure. This is a separate module, so that it is only loaded after such a
+ * failure.
+ */
 export async function explainRefusal(failed: Failure, pve: Pve, refused: Refused): Promise<Failure> {
   const {login} = refused.context
   if (login === undefined) return failed
   const typed = parseCommandLine(refused.typed, refused.commands)
-  // The command has already read stdin, so a file from there is gone.
+  // The command has already consumed stdin, so a guest file from stdin cannot be read again.
   const isKnown = typed !== undefined && !typed.args.some((word) => /^(?:-f=?|--file=)?-$/.test(word))
   const line = isKnown ? await withNewGuests(typed, refused).unwrapOr(typed) : typed
   return pve.service(CommandAccess).explain(failed, granteeOf(login), line)

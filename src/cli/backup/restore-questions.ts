@@ -26,20 +26,21 @@ export function restoreQuestions(
   const how: readonly Question[] = [
     {
       key: '?way',
-      ask: 'What becomes of the guest?',
+      ask: 'How do you want to restore it?',
       choices: (answers) => [
-        {value: 'copy', text: 'Restore a copy next to it', details: 'the guest is not touched'},
+        {value: 'copy', text: 'Restore as a new guest', details: 'the original is not changed'},
         {
           value: 'in-place',
-          text: 'Go back to the backup',
+          text: 'Overwrite the original',
           details: 'the guest is stopped, backed up and overwritten',
-          ...(given === undefined && chosen(answers)?.guest === undefined && {obstacle: 'it does not exist any more'}),
+          ...(given === undefined &&
+            chosen(answers)?.guest === undefined && {obstacle: 'the original no longer exists'}),
         },
       ],
     },
     {
       key: '--as',
-      ask: 'Name of the copy:',
+      ask: 'Name of the new guest:',
       when: isWay('copy'),
       usual: () => undefined,
       check: (name) => (name === nameIn({}) ? 'this is the name of the original' : undefined),

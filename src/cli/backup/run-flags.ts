@@ -42,7 +42,7 @@ export const backupRequestFlags = {
   }),
 }
 
-/** Backups take longer than most tasks. */
+/** The `--timeout` flag with a longer default, because backups take longer than most tasks. */
 export const backupTimeoutFlag = {
   timeout: durationFlag({
     description:
@@ -54,7 +54,7 @@ export const backupTimeoutFlag = {
 
 export const BACKUP_TIMEOUT_MS = 12 * 60 * 60 * 1000
 
-/** @returns `usage` for invalid notes */
+/** Builds the backup request from the flags. Fails with `usage` for invalid notes. */
 export function backupRequest(flags: FlagValues<typeof backupRequestFlags>): Result<BackupRequest, Failure> {
   const {bandwidth, compress, fleecing, notes, storage} = flags
   return (notes === '' ? ok(undefined) : notesTemplate(notes)).map((template) => ({

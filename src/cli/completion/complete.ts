@@ -96,8 +96,8 @@ function wordsBelow(id: string, {commands, topics}: Vocabulary): Candidate[] {
 }
 
 /**
- * Names come from servers and are inserted into a command line. So only those are offered that have no special meaning in a
- * shell, after `!` is quoted.
+ * Matches names that are safe to insert into a command line. Names come from servers, so they must have no special
+ * meaning in a shell once `!` is quoted.
  */
 const HARMLESS = /^[\w%+,./:@=][\w%+,./:@=!-]*$/
 

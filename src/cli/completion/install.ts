@@ -23,7 +23,10 @@ export function usualShell({env}: AppEnvironment): Shell | undefined {
   return SHELLS.find((shell) => shell === name)
 }
 
-/** Installs the completion script, and adds a line to the shell's profile that loads it, unless both exist. */
+/**
+ * Installs the completion script, and adds a line that loads it to the shell's profile, unless both exist. Fails with
+ * `usage` for PowerShell, or if a file cannot be written.
+ */
 export function installCompletion(
   shell: Shell,
   environment: AppEnvironment,
@@ -42,7 +45,7 @@ export function installCompletion(
     zsh: path.join(dataDir, 'zsh/_homelab'),
   }[shell]
   const source = `[ -f ${shellWord(file)} ] && . ${shellWord(file)}`
-  // The profile may call compinit again later, which only keeps what is in these folders.
+  // The profile may call compinit again later, which only keeps the completions found in these folders.
   const load = shell === 'zsh' ? `fpath=(${shellWord(path.dirname(file))} $fpath)\n${source}` : source
   const profile = {
     bash: path.join(home, '.bashrc'),

@@ -12,7 +12,7 @@ export interface Names {
 }
 
 export interface Asked {
-  /** `proxmox vm show` */
+  /** The command's words, e.g. `proxmox vm show`. */
   readonly command: string
   /** The typed start of the word. */
   readonly current: string
@@ -130,7 +130,7 @@ function forApi(asked: Asked, isParameter: boolean): Candidate[] {
   )
 }
 
-/** Commands whose first argument is the name of something that the cluster does not have yet. */
+/** Commands whose first argument names a new object, so there is nothing to complete. */
 const CREATING = /^(context add|proxmox (vm|lxc) create|proxmox vm import|proxmox storage add \w+)$/
 /** The kind of a topic's arguments, if their names do not show it. */
 const TOPICS: readonly (readonly [RegExp, kind: string])[] = [

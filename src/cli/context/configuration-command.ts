@@ -38,7 +38,9 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     return loadConfiguration(this.environment)
   }
 
-  /** Also checks that the current context, which may be set in another file, exists. */
+  /**
+   * Loads the configuration, and checks that the current context exists. That context may be selected in another file.
+   */
   protected coherentConfiguration(): ResultAsync<Configuration, Failure> {
     return this.configuration().andThen((configuration) =>
       configuration.currentContext === undefined
@@ -71,11 +73,13 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     })
   }
 
-  /** Like `projectApproval`, for an autopilot file, which contains programs, hosts and secrets. */
+  /** Like `projectApproval`, for an autopilot config file, which contains programs, hosts and secrets. */
   protected fileApproval(name: string): ReturnType<ConfigurationCommand<R>['projectApproval']> {
     const file = path.resolve(this.runtime.cwd, name)
     if (path.basename(file) !== AUTOPILOT_FILE || !isFile(file)) {
-      return failAsync('usage', `${name} is not an autopilot file`, {hint: `Only ${AUTOPILOT_FILE} needs an approval`})
+      return failAsync('usage', `${name} is not an autopilot config file`, {
+        hint: `Only ${AUTOPILOT_FILE} needs approval`,
+      })
     }
 
     const project = {contexts: {}, machineClasses: {}, digest: digestOf(file)}
@@ -97,7 +101,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   /** Approves the content that `projectApproval` has read, even if the file has changed since. */
   protected setApproval(file: string, approved: boolean): ResultAsync<void, Failure> {
     return approve(file, approved ? this.#project?.digest : undefined, this.environment).map(() => {
-      // The autopilot needs its copy of this version as soon as the project changes.
+      // Copy the approved version now, because the autopilot keeps running it after the project changes.
       if (path.basename(file) === AUTOPILOT_FILE) approvedProject(file, this.environment)?.locate()
     })
   }

@@ -53,7 +53,10 @@ interface Asker {
   readonly runtime: Runtime
 }
 
-/** Reads the login from the flags, and prompts for missing values. */
+/**
+ * Reads the login from the flags, and prompts for missing values. Fails with `usage` for invalid flags or if a prompt
+ * needs a terminal, with `config-invalid` for an empty secret, and with `interrupted` if the user cancels.
+ */
 export function loginFrom(flags: LoginFlagValues, asker: Asker): ResultAsync<NewLogin, Failure> {
   const id = flags['token-id']
   if (id !== undefined) {

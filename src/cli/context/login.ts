@@ -38,8 +38,8 @@ export function contextNameOf(endpoint: string): string {
 
 /**
  * Chooses how to verify the server before anything is sent: a CA file, a given fingerprint, the system's CAs, or a
- * fingerprint that the user confirms.
- * @returns `certificate-changed` if the given fingerprint does not match
+ * fingerprint that the user confirms. Fails with `usage` for an invalid fingerprint, with `certificate-changed` if it
+ * does not match, and with `refused` if the user declines. Failures of the connection and the prompt are passed on.
  */
 export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Failure> {
   if (request.caFile !== undefined) return okAsync({kind: 'ca', file: request.caFile})

@@ -41,12 +41,16 @@ export interface AccessInput {
 }
 
 export interface AccessRequest {
-  /** Undefined if no flag is about keys. */
+  /** Undefined if no SSH key flag was given. */
   readonly sshKeys?: readonly string[]
   readonly password?: Secret
 }
 
-/** Reads the keys and the password from the sources that the flags name: files, SSH agent, URLs, stdin. */
+/**
+ * Reads the keys and the password from the sources that the flags name: files, SSH agent, URLs, stdin. Fails with
+ * `usage` for an invalid key or password, or if stdin is used twice, and with `unreachable` if a key URL cannot be
+ * read.
+ */
 export function readAccess(flags: AccessFlags, input: AccessInput): ResultAsync<AccessRequest, Failure> {
   const files = flags['ssh-key'] ?? []
   if (files.filter((file) => file === '-').length + (flags['password-stdin'] === true ? 1 : 0) > 1) {
@@ -65,7 +69,10 @@ export function readAccess(flags: AccessFlags, input: AccessInput): ResultAsync<
   )
 }
 
-/** Reads a new password from stdin, or asks for it on a terminal. A line end at its end is removed. */
+/**
+ * Reads a new password from stdin, without the trailing newline, or prompts for it in a terminal. Fails with `usage`
+ * unless stdin has a single non-empty line, and with `interrupted` if the user cancels.
+ */
 export function readNewPassword({
   runtime,
   prompt,

@@ -39,7 +39,10 @@ export interface CloudInitRequest {
   readonly password?: Secret
 }
 
-/** Reads the settings from the flags, and the keys and password from the sources that they name. */
+/**
+ * Reads the settings from the flags, and the keys and password from the sources that they name. Fails like
+ * `readAccess`.
+ */
 export function readCloudInit(flags: AccessFlags, input: AccessInput): ResultAsync<CloudInitRequest, Failure> {
   return readAccess(flags, input).map(({password, sshKeys}) => ({
     spec: {...typedOptions(cloudInitOptions, {...flags}), ...defined({sshKeys})},

@@ -22,7 +22,10 @@ export interface ContainerInputEnvironment extends InputEnvironment {
 }
 
 const SOURCES = ['template', 'oci'] as const
-/** Options that describe the first NIC. The bridge is not included, because it is also the default of other NICs. */
+/**
+ * The short flags that describe the first NIC. The bridge is not included, because it is also the default for other
+ * NICs.
+ */
 const SHORT = ['vlan', 'mac', 'ip', 'gateway', 'ip6', 'gateway6', 'firewall'] as const
 
 /** Command line options override the file. A source, complete NICs or a complete disk replace those of the file. */
@@ -69,7 +72,7 @@ function sourceOf(ask: ContainerOptions, machineClass: MachineClass | undefined)
 
   const onlyGuests = (source: ContainerSource): Result<ContainerSource, Failure> =>
     linked
-      ? fail('usage', '--linked needs a container that is a template', {
+      ? fail('usage', '--linked needs a container that was converted to a template', {
           hint: 'Leave it out',
           details: {field: 'linked'},
         })
@@ -85,7 +88,7 @@ function sourceOf(ask: ContainerOptions, machineClass: MachineClass | undefined)
   const hint = 'Name a template, e.g. debian-12, or use --oci'
   return machineClass?.image === undefined
     ? fail('usage', 'no template given', {hint})
-    : fail('usage', `the machine class "${ask.class}" uses a disk image, which only VMs can`, {
+    : fail('usage', `the machine class "${ask.class}" uses a disk image, which works only for VMs`, {
         hint,
         details: {field: 'class', class: ask.class, image: machineClass.image},
       })
@@ -168,7 +171,10 @@ function checkPassword({password}: InputEnvironment): Result<void, Failure> {
     : fail('usage', '--password-stdin: the password is too short', {hint: 'Use at least 5 characters'})
 }
 
-/** Reads the request from the flags and their sources: a file, a machine class, keys, stdin. */
+/**
+ * Reads the request from the flags and their sources: a file, a machine class, keys, stdin. Fails with `usage` for
+ * invalid or conflicting options, and otherwise like `readOrders` and `readAccess`.
+ */
 export function readContainerCreate(
   args: GuestArgs,
   flags: ReadFlags & {readonly 'no-net'?: boolean},

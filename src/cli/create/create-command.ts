@@ -19,7 +19,9 @@ import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 export abstract class GuestCreateCommand extends BaseCommand {
   static override baseFlags = BaseCommand.baseFlags
 
-  /** Questions are asked if the command line has no source for the guest, and no file or class that could contain one. */
+  /**
+   * Asks questions only if the command line has no source for the guest, and no file or class that could provide one.
+   */
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
     const has = (name: string): boolean => flags[name] !== undefined && flags[name] !== false
     const hasSource = args['template'] !== undefined || ['class', 'empty', 'file', 'image', 'iso', 'oci'].some(has)

@@ -39,11 +39,11 @@ export const specField = {
   text: z.optional(text),
   count: z.optional(count),
   flag: z.optional(flag),
-  /** A number is MiB, as in Proxmox VE. */
+  /** A memory size. A plain number means MiB, as in Proxmox VE. */
   memory: z.optional(size('MiB')),
   /** Like `memory`, but allows 0 for none. */
   memoryOrNone: z.optional(size('MiB', 0)),
-  /** A number is GiB, as in Proxmox VE. */
+  /** A disk size. A plain number means GiB, as in Proxmox VE. */
   disk: z.optional(size('GiB')),
   list: z.optional(list),
 }

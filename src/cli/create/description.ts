@@ -15,7 +15,7 @@ export interface GuestFileOptions {
   readonly node?: string | undefined
   readonly vmid?: number | undefined
   readonly count?: number | undefined
-  /** Highest share of a node's memory to promise to guests; 1 is all. */
+  /** Maximum fraction of a node's memory to allocate to guests; 1 means all of it. */
   readonly memoryCeiling?: number | undefined
   readonly storage?: string | undefined
   readonly overcommit?: boolean | undefined
@@ -98,7 +98,7 @@ export function guestRequest(
   }))
 }
 
-/** A machine class with a node only allows that one. */
+/** Returns the requested node. A machine class that names a node allows only that node. */
 function nodeOf(
   ask: GuestFileOptions,
   machineClass: MachineClass | undefined,

@@ -97,7 +97,10 @@ export function typedOptions(table: OptionTable, flags: Readonly<Record<string, 
   )
 }
 
-/** The options with a single value in the API, by their names there. */
+/**
+ * Returns the options that map to a single API parameter, by their API names. Fails with `usage` if an option's `send`
+ * rejects its value.
+ */
 export function sentOptions(
   table: OptionTable,
   options: Readonly<Record<string, unknown>>,

@@ -21,7 +21,10 @@ export interface SpecQuestion {
   readonly ceilingPercent: number | undefined
 }
 
-/** Shows what `vm create -f` or `lxc create -f` would do. */
+/**
+ * Previews what `vm create -f` or `lxc create -f` would do. Fails with `usage` for an invalid file, and otherwise like
+ * `GuestCreateService.plan`.
+ */
 export function planOfSpec(
   {ceilingPercent, file, node, type}: SpecQuestion,
   context: ContextSettings,
@@ -36,7 +39,7 @@ export function planOfSpec(
       )
 }
 
-/** Names may already exist, because they do not influence the choice of the node. */
+/** Plans the guests with duplicate names allowed, because names do not influence the choice of the node. */
 function previews<R extends GuestCreateRequest>(service: GuestCreateService<R>, {orders}: GuestCreateRequests<R>) {
   const open = orders.map((order) => ({...order, request: {...order.request, allowDuplicate: true}}))
   return service.plan(open).map((plans) => plans.map(({preview}) => preview))

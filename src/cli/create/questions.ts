@@ -81,7 +81,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
   return [
     {
       key: '--node',
-      ask: `On which node does the ${noun} run?`,
+      ask: `Which node should the ${noun} run on?`,
       when: () => nodes.length > 1,
       choices: () => [
         {value: '', text: `Best node: ${nodeOf({})}`, details: placementReason(best)},
@@ -132,7 +132,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
       ask: 'CPU cores:',
       usual: (answers) => String(templateOf(answers)?.cpus ?? usual(answers).cores),
       check: (text) =>
-        /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 128 ? undefined : 'a number from 1 to 128',
+        /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 128 ? undefined : 'enter a number from 1 to 128',
     },
     {
       key: '--memory',
@@ -148,7 +148,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
     },
     {
       key: '--storage',
-      ask: 'On which storage?',
+      ask: 'Which storage?',
       usual: (answers) => usual(answers).storage,
       choices: (answers) => storageChoices(wizard, nodeOf(answers), templateOf(answers) !== undefined),
     },
@@ -172,7 +172,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
           : [
               {
                 value: `save:${nodeOf(answers)}`,
-                text: `Create, and keep these as defaults of ${nodeOf(answers)}`,
+                text: `Create, and save as defaults for ${nodeOf(answers)}`,
                 details: savedText(answers),
               },
             ]),
@@ -230,16 +230,16 @@ function sourceQuestions({catalogue, images, resources, type}: WizardContext, fi
   return [
     {
       key: '?source',
-      ask: 'What is the VM made from?',
+      ask: 'What should the VM be created from?',
       choices: () => [
         {
           value: 'template',
           text: 'Template',
           details: 'ready in a minute',
-          ...(templates.length === 0 && {obstacle: 'there is none'}),
+          ...(templates.length === 0 && {obstacle: 'no templates found'}),
         },
         {value: 'image', text: 'Cloud image', details: 'downloaded from the Internet; Proxmox VE 8.4 and later'},
-        {value: 'iso', text: 'ISO image', details: 'installed by hand'},
+        {value: 'iso', text: 'ISO image', details: 'manual installation'},
         {value: 'empty', text: 'Empty disk'},
       ],
     },
@@ -283,9 +283,9 @@ function accessQuestions({keys, resources, type}: WizardContext): readonly Quest
     {key: '--user', ask: 'User name:', when: (answers) => type === 'qemu' && isWanted(answers)},
     {
       key: '--ssh-key',
-      ask: 'Which SSH key may log in?',
+      ask: 'Which SSH key should be authorized?',
       when: (answers) => hasAccess(answers) && keys.length > 0,
-      choices: () => [...keys.map((key) => ({value: key, text: key})), {value: '', text: 'None, but a password'}],
+      choices: () => [...keys.map((key) => ({value: key, text: key})), {value: '', text: 'None, use a password'}],
     },
     {
       // The command itself prompts for the password, because other users can read command lines.
@@ -297,13 +297,14 @@ function accessQuestions({keys, resources, type}: WizardContext): readonly Quest
       ask: 'IP address, e.g. 192.0.2.10/24, or dhcp:',
       when: isWanted,
       ...(type === 'lxc' ? {usual: () => 'dhcp'} : {suggested: 'dhcp'}),
-      check: (text) => (text === 'dhcp' || isNetworkAddress(text) ? undefined : 'an address with its prefix, or dhcp'),
+      check: (text) =>
+        text === 'dhcp' || isNetworkAddress(text) ? undefined : 'enter an address with prefix, or dhcp',
     },
     {
       key: '--gateway',
       ask: 'Gateway:',
       when: (answers) => isWanted(answers) && /\//.test(first(answers, '--ip') ?? ''),
-      check: (text) => (isIPv4(text) ? undefined : 'an IP address'),
+      check: (text) => (isIPv4(text) ? undefined : 'enter an IP address'),
     },
   ]
 }
@@ -311,9 +312,9 @@ function accessQuestions({keys, resources, type}: WizardContext): readonly Quest
 function storageChoices({resources, type}: WizardContext, node: string, isClone: boolean): Choice[] {
   const there = resources.storages.filter((storage) => storage.node === node)
   const suitable = (storage: (typeof there)[number]): string | undefined =>
-    !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `holds no ${guestNoun(type)} disks`
+    !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
   return [
-    ...(isClone ? [{value: '', text: 'The one of the template'}] : []),
+    ...(isClone ? [{value: '', text: 'Same as the template'}] : []),
     ...there
       .toSorted((a, b) => Number(suitable(a) !== undefined) - Number(suitable(b) !== undefined))
       .map((storage): Choice => {

@@ -49,9 +49,10 @@ interface OptionReader<A> {
 }
 
 /**
- * Reads the file and the machine classes, and creates a request for each guest.
- * @param readMore reads the sources of other flags, e.g. a password from stdin. It is called after the file was checked, so that
- * users do not type a password in vain
+ * Reads the file and the machine classes, and creates a request for each guest. Fails with `usage` for an invalid file
+ * or conflicting flags, and otherwise like `machineClassNamed`.
+ * @param readMore reads the sources of other flags, e.g. a password from stdin. It is called after the file was
+ * checked, so that users do not type a password in vain
  */
 export function readOrders<A extends GuestFileOptions, M, R>(
   {flags, merge, schema, typed}: AskReader<A>,
@@ -103,7 +104,10 @@ function checkShared({name, vmid}: GuestFileOptions, guests: number, file = ''):
   })
 }
 
-/** Loads the machine class of a guest, and applies its count. */
+/**
+ * Loads the machine class of a guest, and applies its count. Fails with `usage` if `--no-wait` is used for several
+ * guests, and otherwise like `machineClassNamed`.
+ */
 export function withClass<A extends GuestFileOptions>(
   ask: A,
   environment: AppEnvironment,
@@ -128,7 +132,7 @@ function checkWait<A>(
 }
 
 /**
- * Checks SSH keys in a file, and refuses private ones.
+ * Checks the SSH keys in a guest file. Fails with `usage` for an invalid or private key.
  * @param field path of the keys in the file
  */
 export function keysOfFile(
@@ -138,7 +142,10 @@ export function keysOfFile(
   return keys === undefined ? ok(undefined) : parsePublicKeys(keys.join('\n'), field)
 }
 
-/** The machine class of `--class`; `not-found` with a suggestion. */
+/**
+ * Returns the machine class of `--class`. Fails with `not-found` for an unknown class, and with `config-invalid` for an
+ * invalid configuration.
+ */
 export function machineClassNamed(environment: AppEnvironment, name: string): ResultAsync<MachineClass, Failure> {
   return loadConfiguration(environment).andThen(({machineClasses, files}) => {
     const found = Object.hasOwn(machineClasses, name) ? machineClasses[name] : undefined

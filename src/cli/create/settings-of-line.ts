@@ -70,7 +70,10 @@ export function settingsOfLine(
   )
 }
 
-/** A source replaces that of the lower layer. Other settings add up, because only their names matter for most privileges. */
+/**
+ * Merges two layers of settings. The upper layer's source replaces the lower one's. Other settings accumulate, because
+ * most privileges depend only on their names.
+ */
 function merge(upper: readonly Setting[], lower: readonly Setting[]): Setting[] {
   const hasSource = upper.some(([flag]) => SOURCES.has(flag))
   return [...upper, ...lower.filter(([flag]) => !hasSource || !SOURCES.has(flag))]
@@ -110,7 +113,7 @@ function settingsOfFile({cloudInit, options, template, ...fields}: Fields, gramm
   const values: Fields = {...fields, ...(cloudInit as Fields | undefined)}
   const entries = Object.entries(grammar.options).flatMap(([flag, option]) => {
     const value = values[keyOf(flag, option)]
-    // `start: false` asks for nothing, but `onBoot: false` changes the value of the template.
+    // `start: false` needs no privilege, but `onBoot: false` changes the template's value.
     const isOff = value === false && grammar.flags[flag]?.allowNo !== true
     return isOff ? [] : [[flag, value] as const]
   })

@@ -122,7 +122,7 @@ function othersOf(
       if (configKind('qemu', key) === undefined) return err(unknownKey('qemu', key))
       if (key === 'name' || isSecretKey(key)) {
         return fail('usage', `${key} cannot be set this way`, {
-          hint: isSecretKey(key) ? 'Give the password with --password-stdin' : 'Use the NAME argument',
+          hint: isSecretKey(key) ? 'Pass the password with --password-stdin' : 'Use the NAME argument',
           details: {field: key},
         })
       }
@@ -132,7 +132,10 @@ function othersOf(
   ).map((entries) => Object.fromEntries(entries))
 }
 
-/** Reads the request from the flags and their sources: a file, a machine class, keys, stdin. */
+/**
+ * Reads the request from the flags and their sources: a file, a machine class, keys, stdin. Fails with `usage` for
+ * invalid or conflicting options, and otherwise like `readOrders` and `readAccess`.
+ */
 export function readVmCreate(
   args: GuestArgs,
   flags: ReadFlags & {readonly set?: string[] | undefined},

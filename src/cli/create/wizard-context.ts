@@ -41,6 +41,7 @@ export interface WizardContext {
   images(): Promise<readonly Choice[]>
 }
 
+/** Loads the choices for the create wizard. Fails with the API failure if the cluster's resources cannot be read. */
 export function loadWizardContext(
   type: GuestType,
   settings: ContextSettings,

@@ -33,7 +33,7 @@ export function plannedText(preview: DevicePreview): string {
   return [`would ${action} ${label} on ${node}${facts(preview)}`, ...commands.map((line) => `  ${line}`)].join('\n')
 }
 
-/** `local-lvm:vm-101-disk-1, 32 GiB at /data (ssd, discard=on)` */
+/** Describes a disk, e.g. `local-lvm:vm-101-disk-1, 32 GiB at /data (ssd, discard=on)`. */
 export function diskText(disk: DiskLine): string {
   const size = disk.sizeBytes === undefined ? '' : `, ${formatSize(disk.sizeBytes)}`
   const path = disk.mountPath === undefined ? '' : ` at ${disk.mountPath}`
@@ -41,14 +41,14 @@ export function diskText(disk: DiskLine): string {
   return `${disk.volume}${size}${path}${options === '' ? '' : ` (${options})`}`
 }
 
-/** `ssd, discard=on, backup=no` */
+/** Describes disk options, e.g. `ssd, discard=on, backup=no`. */
 export function optionsText(options: DiskLine['options']): string {
   return Object.entries(options)
     .map(([name, value]) => (value === true ? name : `${name}=${value === false ? 'no' : value}`))
     .join(', ')
 }
 
-/** `virtio BC:24:11:00:00:01 on vmbr0, vlan 20, firewall` */
+/** Describes a NIC, e.g. `virtio BC:24:11:00:00:01 on vmbr0, vlan 20, firewall`. */
 export function nicText(nic: NicLine): string {
   const parts = [
     [nic.model ?? nic.interface, nic.mac, nic.bridge === undefined ? undefined : `on ${nic.bridge}`]

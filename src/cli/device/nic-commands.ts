@@ -107,7 +107,7 @@ export abstract class GuestNicSetCommand extends DeviceChangeCommand<NicArgs, Se
     const changes = this.changesFrom(flags)
     if (Object.keys(changes).length === 0) {
       this.fail('usage', `nothing to change on ${nic}`, {
-        hint: 'Add --bridge, --vlan, --link-down or the like',
+        hint: 'Add a setting, such as --bridge, --vlan or --link-down',
       })
     }
 

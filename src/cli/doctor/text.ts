@@ -61,7 +61,7 @@ function merged(findings: readonly Finding[]): Finding[] {
   })
 }
 
-/** `db, git, ci and 4 more` */
+/** Shortens a list of names, e.g. `db, git, ci and 4 more`. */
 function shortened(subject: string): string {
   const names = subject.split(', ')
   return names.length <= MAX_NAMES + 1

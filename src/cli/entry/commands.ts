@@ -112,7 +112,7 @@ export interface EntryTarget {
 
 /** The steps that changes have in common for all kinds of entries. */
 abstract class EntryChangeCommand extends UndoableCommand {
-  // oclif only looks for flags in parents up to the first without static fields.
+  // oclif stops collecting inherited statics at the first class that does not define them.
   static override baseFlags = BaseCommand.baseFlags
 
   protected abstract readonly kind: EntryKind
@@ -160,7 +160,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
         planned: (preview) =>
           [
             text.planned(preview),
-            ...(others.length > 0 ? ['Applied with it, from earlier changes:', ...others] : []),
+            ...(others.length > 0 ? ['Earlier pending changes that will also be applied:', ...others] : []),
           ].join('\n'),
         ...(asked !== '' && {question: asked}),
       })
@@ -320,13 +320,13 @@ function textOf({isPart, noun}: EntryKind) {
     done: ({action = 'change', id, secret}: Partial<EntryPreview>) =>
       [
         `${[noun, id].filter(Boolean).join(' ')} ${verbs[action].replace(/e?$/, 'ed')}`,
-        ...(secret === undefined ? [] : [`Secret, shown only now: ${secret}`]),
+        ...(secret === undefined ? [] : [`Secret (shown only once): ${secret}`]),
       ].join('\n'),
     nameKey: 'id',
   }
 }
 
-/** `192.0.2.11/24 -> 192.0.2.12/24` */
+/** Describes a changed value, e.g. `192.0.2.11/24 -> 192.0.2.12/24`. */
 const changeOf = (before: unknown, value: unknown): string =>
   before === undefined || String(before) === String(value) ? String(value) : `${String(before)} -> ${String(value)}`
 

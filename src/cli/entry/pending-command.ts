@@ -39,5 +39,5 @@ export abstract class PendingCommand extends BaseCommand {
   }
 }
 
-/** The same on one node. */
+/** Flags for the pending changes of one node. */
 export const nodePendingFlags = {...PendingCommand.flags, ...ownerFlags.node}

@@ -11,13 +11,16 @@ import {createPrompt} from '../terminal/prompt.js'
 import type {Answer, Job, Order, Outcome, Reply} from './watchdog.js'
 
 const CONFIRM_MS = 60_000
-/** Longer than the prompt, so that the watchdog accepts an answer from the last second. */
+/**
+ * How long the watchdog waits for a heartbeat. Longer than the prompt's timeout, so that a last-second answer still
+ * counts.
+ */
 const SILENCE_MS = CONFIRM_MS + 5000
 const HEARTBEAT_MS = 5000
 const FIREWALL_MS = 12_000
 
 /** Warning before the network of a node changes. */
-export const MAY_CUT_OFF = 'If the node cannot be reached afterwards, only its own screen can undo that.'
+export const MAY_CUT_OFF = 'If the node becomes unreachable, you can only undo this on its local console.'
 
 /** A change that can block access to the server. */
 export interface RiskyChange {
@@ -183,14 +186,17 @@ export abstract class UndoableCommand extends BaseCommand {
     guard.startCountdown()
     const ask = (limited: AbortSignal) =>
       createPrompt(this.runtime, {noInput: false, signal: limited}).confirm(
-        'Does everything still work? Without a yes, the change is undone in a minute.',
+        'Does everything still work? Unless you confirm, the change is undone in a minute.',
         '--yes',
       )
     if (!signal.aborted && (await withTimeLimit(CONFIRM_MS, ask, signal)).unwrapOr(false)) return undefined
     return signal.aborted ? 'the command was interrupted' : 'it was not confirmed'
   }
 
-  /** Firewall changes take effect within ten seconds and do not affect open connections, so this needs a new connection. */
+  /**
+   * True if this machine is locked out. The check uses a new connection, because firewall changes do not affect open
+   * ones. Changes take effect within ten seconds.
+   */
   private async isBlocked(signal: AbortSignal): Promise<boolean> {
     await this.runtime.sleep(FIREWALL_MS, signal)
     if (signal.aborted) return false

@@ -45,7 +45,7 @@ export type Outcome =
 
 export type Reply = Outcome | {readonly type: 'armed'}
 
-/** Idle connections are closed after 4 seconds. */
+/** Interval of the keep-alive requests. Idle connections are closed after 4 seconds. */
 const KEEP_ALIVE_MS = 2000
 
 /** Entry point of the watchdog process. */

@@ -36,7 +36,7 @@ export const compressionFlag = {
 
 export type DownloadFlags = FlagValues<typeof downloadFlags> & Partial<FlagValues<typeof compressionFlag>>
 
-/** Has a node download a file to one of its storages. */
+/** Makes a node download a file to one of its storages. */
 export abstract class FileDownloadCommand extends BaseCommand {
   static override description = `The Proxmox VE node downloads the file directly, using the datacenter's HTTP proxy if one is configured.
 

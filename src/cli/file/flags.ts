@@ -37,7 +37,8 @@ export const checksumFlags = {
 }
 
 /**
- * Reads the expected checksum from the flags.
+ * Reads the expected checksum from the flags. Fails with `usage` for an invalid checksum, or a checksum file that is
+ * unreadable or does not list the file.
  * @param names possible names of the file in a list of checksums
  */
 export function checksumFrom(

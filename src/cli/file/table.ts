@@ -15,7 +15,7 @@ export const fileColumns: readonly Column<VolumeFile>[] = [
   {key: 'shared', default: false},
 ]
 
-/** `uploaded nas:iso/debian.iso, 3 GiB, sha256 9f86…` */
+/** Describes a transferred file, e.g. `uploaded nas:iso/debian.iso, 3 GiB, sha256 9f86…`. */
 export function arrivedText(
   verb: string,
   file: ArrivedFile & {

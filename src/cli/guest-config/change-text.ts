@@ -4,7 +4,7 @@ import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 
 import type {ConfigPreview, ConfigChange} from '../../services/guest-config/config.js'
 
-/** What would be different in a configuration, for people. */
+/** Describes the planned changes to a configuration. */
 export function plannedSentence(guest: Guest, {changes}: ConfigPreview, verb: string): string {
   const label = `${guestLabel(guest)} on ${guest.node}`
   if (changes.length === 0) return `${label}: no changes`

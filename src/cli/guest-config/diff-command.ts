@@ -48,7 +48,7 @@ The exit code is 0 if the configurations match and 1 if they differ.`
     if ((second === undefined) === (flags.at === undefined && !flags.pending)) {
       this.fail(
         'usage',
-        second === undefined ? 'compared with what?' : 'cannot combine a second guest with --at or --pending',
+        second === undefined ? 'nothing to compare with' : 'cannot combine a second guest with --at or --pending',
         {
           hint: 'Name a second guest, or --at SNAPSHOT, or --pending',
         },

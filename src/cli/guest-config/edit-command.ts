@@ -59,7 +59,7 @@ If someone else changes the configuration while you edit, nothing is applied and
     for (const line of differenceLines(changes)) this.note(line)
     const lost = changes.filter(({key, after}) => after === undefined && /^unused\d+$/.test(key)).map(({key}) => key)
     if (lost.length > 0) await this.warning(`the disk ${lost.join(', ')} is removed with its data`)
-    const sure = await this.prompt.confirm(`Change ${guestLabel(reading.guest)} like this?`, '--yes')
+    const sure = await this.prompt.confirm(`Apply these changes to ${guestLabel(reading.guest)}?`, '--yes')
     if (sure.isErr()) this.fail(kept(sure.error, edited))
     else if (!sure.value) this.fail(kept(failure('refused', 'cancelled: nothing was changed'), edited))
   }
@@ -101,5 +101,5 @@ function requestFor(
 /** Adds the path of the edited file to a failure, so that the user's changes are not lost. */
 function kept(failed: Failure, {file}: EditedText): Failure {
   const hint = failed.hint === undefined ? '' : `${failed.hint}. `
-  return {...failed, hint: `${hint}Your text is in ${file}`, details: {...failed.details, editedFile: file}}
+  return {...failed, hint: `${hint}Your edits are saved in ${file}`, details: {...failed.details, editedFile: file}}
 }

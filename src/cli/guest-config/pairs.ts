@@ -9,8 +9,8 @@ export function namesAndPairs(words: readonly string[]) {
 }
 
 /**
- * Parses `key=value` arguments. `key=@FILE` reads the value from a file, `key=@-` from stdin, without the line end at its end.
- * @returns a `usage` failure for a missing or repeated key, or an unreadable file
+ * Parses `key=value` arguments. `key=@FILE` reads the value from a file and `key=@-` from stdin, without the trailing
+ * newline. Fails with `usage` for a missing or repeated key, or an unreadable file.
  */
 export function readPairs(
   pairs: readonly string[],

@@ -25,7 +25,7 @@ const pendingColumns: readonly Column<PendingValue>[] = [
   {key: 'deleted', header: 'DELETE', format: (value) => (value === true ? 'yes' : '-')},
 ]
 
-/** Shows the configuration of a guest: of the next start, the current one, the difference between the two, or that of a snapshot. */
+/** Shows a guest's configuration: with pending changes, without them, both side by side, or as saved in a snapshot. */
 export abstract class GuestConfigShowCommand extends BaseCommand<Shown> {
   static override description =
     'By default, the output includes pending changes, which take effect at the next restart. Use --current to see only the configuration in effect now, or --pending to see current and pending values side by side.'

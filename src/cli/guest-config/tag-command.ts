@@ -44,7 +44,7 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
   readonly #kind = this.commandWords.at(-1) as TagEdit['kind']
   protected readonly verb = VERBS[this.#kind].verb
   protected readonly past = VERBS[this.#kind].past
-  /** A tag is renamed in templates, too, which selectors otherwise skip. */
+  /** Renaming a tag also applies to templates, which selectors otherwise skip. */
   protected override readonly withTemplates = this.#kind === 'rename'
   #edit!: TagEdit
 

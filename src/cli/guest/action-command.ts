@@ -50,9 +50,9 @@ export abstract class GuestActionCommand<
     name: Args.string({description: 'Names or VMIDs of the guests.', required: false}),
   }
 
-  /** Undefined for VMs and containers. */
+  /** The guest type that the command selects; undefined for both VMs and containers. */
   protected readonly selectedType = /^(vm|lxc)$/.test(this.commandWords[1] ?? '') ? this.guestType : undefined
-  /** `stop`, as in "stop 3 VMs". */
+  /** The verb for messages, e.g. `stop` in "stop 3 VMs". */
   protected abstract readonly verb: string
   /** Past participle for the results, e.g. `stopped`. */
   protected abstract readonly past: string

@@ -14,7 +14,7 @@ import type {Pve} from '../../repositories/pve.js'
 
 import type {AddressFilter} from '../../domain/guest/address.js'
 
-/** How many guests without known addresses to name. */
+/** Maximum number of guests to name in the note about unknown addresses. */
 const NAMED = 3
 
 /** Adds IP addresses to guests, and prints a note about those whose addresses are not known. */
@@ -40,7 +40,7 @@ function reasonOf({details, message}: UnknownAddresses['why']): string {
     case 'agent-not-configured':
       return 'its guest agent is not enabled'
     case 'agent-not-answering':
-      return 'its guest agent does not answer'
+      return 'its guest agent does not respond'
     default:
       return message
   }

@@ -85,7 +85,7 @@ function belongings({backupJobs, disks, haState, replicationJobs}: DeletionPrevi
     ),
     ...(purge && haState !== undefined ? [`  high-availability resource (${haState})`] : []),
     ...(purge ? replicationJobs.map((id) => `  replication job ${id}`) : []),
-    ...(purge ? backupJobs.map((id) => `  its place in backup job ${id}`) : []),
+    ...(purge ? backupJobs.map((id) => `  its entry in backup job ${id}`) : []),
   ]
 }
 

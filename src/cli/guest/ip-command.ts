@@ -50,6 +50,6 @@ export abstract class GuestIpCommand extends BaseCommand {
 
   /** Explains where the address comes from, if the guest itself did not report it. */
   private explain(insteadOf: Failure | undefined): void {
-    if (insteadOf !== undefined) this.note(`from the configuration, because: ${insteadOf.message}`)
+    if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
   }
 }

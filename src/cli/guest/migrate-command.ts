@@ -17,7 +17,10 @@ import {
 } from './action-command.js'
 import {overcommitFlag, memoryCeilingFlag, policyOf} from '../placement-flags.js'
 
-/** Number of parallel migrations. The nodes' networks and disks have other work, too. */
+/**
+ * Default number of parallel migrations. It is low, because the nodes' networks and disks also serve the running
+ * guests.
+ */
 const PARALLEL = 2
 /** Value of `--to` that selects the best other node. */
 const AUTO = 'auto'
@@ -124,9 +127,10 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   }
 
   protected override sentence(moved: MovedGuest): string {
-    if (!moved.changed) return `${guestLabel(moved)} is on ${moved.node} already`
+    if (!moved.changed) return `${guestLabel(moved)} is already on ${moved.node}`
     if (moved.upid !== undefined) return moved.upid
-    const how = moved.manner === 'online' ? 'while it ran' : moved.manner === 'restart' ? 'with a restart' : 'stopped'
+    const how =
+      moved.manner === 'online' ? 'without downtime' : moved.manner === 'restart' ? 'with a restart' : 'stopped'
     return `${guestLabel(moved)} moved from ${moved.from} to ${moved.node}, ${how}`
   }
 

@@ -4,7 +4,7 @@ import type {Figure} from '../output/chart.js'
 import type {Column} from '../output/columns.js'
 import {asRate, asBytes, asPercent, asShareOf, asTime, asUptime} from '../output/human.js'
 
-/** The figures that are shown for one guest. */
+/** The usage metrics shown for a single guest. */
 export function guestFigures(stats: GuestStats): readonly Figure<UsagePoint>[] {
   const {cpus, cpuUsage} = stats
   const rate = (label: string, key: keyof GuestStats & keyof UsagePoint): Figure<UsagePoint> => ({

@@ -12,10 +12,13 @@ import {HistoryStore} from './store.js'
 
 /** How long the end of a command waits for the results, in ms. A change can have made the server unreachable. */
 const RESULT_TIMEOUT_MS = 15_000
-/** The same after an interruption, when the user wants the prompt back. */
+/** The shorter timeout that applies after an interruption, when the user wants the shell prompt back. */
 const INTERRUPTED_TIMEOUT_MS = 2000
 
-/** Writes the changes of one command to the history. A failure costs only the record, never the change. */
+/**
+ * Writes the changes of one command to the history. If that fails, only the record is lost, and the change is still
+ * made.
+ */
 export class Recording {
   readonly #recorder: Recorder
   readonly #store: HistoryStore
@@ -32,7 +35,7 @@ export class Recording {
     this.#recorder = new Recorder(pve, (changes) => this.save(changes))
   }
 
-  /** Sends a write request between the reads of the recorder. */
+  /** Sends a write request, and lets the recorder read the state before and after it. */
   async around({method, params, path}: WriteRequest, send: () => Promise<Reply>): Promise<Reply> {
     const report = await this.#recorder.before({method, path, parameters: parametersOf(params)})
     let outcome: WriteOutcome = 'unknown'
@@ -45,7 +48,10 @@ export class Recording {
     }
   }
 
-  /** @returns a warning if the record could not be written */
+  /**
+   * Completes the history record.
+   * @returns a warning if the record could not be written
+   */
   async finish(isInterrupted: boolean): Promise<string | undefined> {
     const {clock, connection, outside} = this.pve
     await withTimeLimit(isInterrupted ? INTERRUPTED_TIMEOUT_MS : RESULT_TIMEOUT_MS, async (signal) => {

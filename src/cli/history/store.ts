@@ -81,7 +81,7 @@ export class HistoryStore {
     return ids.sort((a, b) => b - a)
   }
 
-  /** Undefined for an ID that is only reserved, or whose command has changed nothing so far. */
+  /** Reads a record; undefined if its ID is only reserved, or if its command has changed nothing so far. */
   private read(id: number): HistoryRecord | 'damaged' | undefined {
     try {
       const text = fs.readFileSync(this.fileOf(id), 'utf8')

@@ -14,7 +14,10 @@ export abstract class UndoCommand extends ResourceCommand {
 
   #records: readonly HistoryRecord[] = []
 
-  /** @param id default: the latest change that was not reverted yet */
+  /**
+   * Finds a history record, or ends the command.
+   * @param id default: the latest change that was not reverted yet
+   */
   protected async findRecord(id: string | undefined): Promise<HistoryRecord> {
     if (id !== undefined && !/^\d+$/.test(id))
       this.fail('usage', `invalid ID "${id}"`, {hint: 'Use a number from the first column of: homelab proxmox history'})
@@ -44,7 +47,7 @@ export abstract class UndoCommand extends ResourceCommand {
     return this.present({undoOf: record.id, ...applied, notUndone}, planView(text, applied.applied))
   }
 
-  /** Reverting an undo makes the original change count again. */
+  /** Marks a record as undone. Reverting an undo removes the mark from the original record. */
   private async markUndone(record: HistoryRecord): Promise<void> {
     const store = new HistoryStore(this.environment)
     const {undoneAt: _, ...original} = this.#records.find(({id}) => id === record.undoOf) ?? record

@@ -26,7 +26,10 @@ export interface RecordView extends Omit<HistoryRecord, 'changes' | 'endpoints'>
   readonly changes: readonly ChangeView[]
 }
 
-/** The records of a cluster, newest first. Damaged files are skipped with a warning. */
+/**
+ * The records of a cluster, newest first. Damaged files are skipped with a warning. Fails with `unexpected` if the
+ * history folder cannot be read.
+ */
 export function readHistory(
   store: HistoryStore,
   endpoints: readonly string[],

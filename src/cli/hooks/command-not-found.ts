@@ -93,7 +93,7 @@ class CommandTree {
         continue
       }
 
-      // for example `vm db start`; but nobody lists or creates something by its name first
+      // The name precedes the verb, as in `vm db start`. This order makes no sense for `list` and `create`.
       if (
         given.length > 0 &&
         !this.isCommand([...topic, word]) &&
@@ -101,7 +101,7 @@ class CommandTree {
       )
         return this.#withoutVerb(topic, noun, [...given, ...words.slice(index)])
       const commands = this.#commandsFor(topic, word, next)
-      // for example `create vm web`, `vm add disk web`
+      // The words are in another order, as in `create vm web` or `vm add disk web`.
       const inner = commands.length > 0 || COMMAND_WORDS.has(word) ? this.#topic(topic, next) : undefined
       if (inner !== undefined && (topic.length === 0 || inner.length > topic.length)) {
         // In `get snapshots db`, the name belongs to a guest and not to a snapshot.
@@ -109,7 +109,7 @@ class CommandTree {
         return this.meant([...topic, next, verb, ...rest.slice(1)])
       }
 
-      // a typo
+      // Otherwise, assume a typo.
       const [found = ''] = commands
       if (this.#isTopic(found.split(' '))) {
         topic = found.split(' ')

@@ -19,7 +19,7 @@ const QUESTION = 'Import this VM?'
 /** The prompts are loaded only on a terminal. */
 const questions = () => import('./questions.js')
 
-/** Brings the source to a storage if necessary, asks for what the importer does not know, and imports the VM. */
+/** Uploads or downloads the source if necessary, prompts for missing settings, and imports the VM. */
 export abstract class VmImportCommand extends BaseCommand {
   static override args = {
     source: Args.string({

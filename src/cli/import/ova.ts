@@ -16,8 +16,8 @@ interface Context {
 }
 
 /**
- * The local file or the URL that SOURCE names; undefined if it names a VM or a file on a storage.
- * @returns `usage` or `not-found` if the file cannot be used
+ * Returns the local file or the URL that SOURCE names; undefined if it names a VM or a file on a storage. Fails with
+ * `usage` or `not-found` if the file cannot be used.
  */
 export function remoteOva(
   source: string,

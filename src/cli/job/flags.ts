@@ -9,7 +9,7 @@ import {choicesFlag, bandwidthFlag, textFlag} from '../flags.js'
 import {keepFlags, retentionOf} from '../storage/keep-flags.js'
 import type {FlagValues} from '../list-command.js'
 
-/** `web,db` */
+/** A flag for a comma-separated list of guests, e.g. `web,db`. */
 const nameList = Flags.custom<string[]>({
   helpValue: 'GUEST,…',
   parse: async (text) =>
@@ -93,7 +93,7 @@ type JobFlagValues = FlagValues<typeof jobFlags> & {
   readonly storage?: string | undefined
 }
 
-/** @returns `usage` for an invalid retention policy or notes */
+/** Builds the job settings from the flags. Fails with `usage` for an invalid retention policy or invalid notes. */
 export function jobRequest(flags: JobFlagValues): Result<JobRequest, Failure> {
   const {comment, exclude, fleecing, node, notes, pool, schedule, storage} = flags
   const noNotes = ok<string | undefined, Failure>(undefined)

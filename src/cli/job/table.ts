@@ -11,7 +11,7 @@ export const jobColumns: readonly Column<JobView>[] = [
   {key: 'nextRunAt', header: 'NEXT', format: asTime},
   {key: 'lastRun.startedAt', header: 'LAST RUN', format: asTime},
   {key: 'lastRun.state', header: 'RESULT'},
-  // this field is always present, unlike the others that select guests
+  // The key is `all` because that field is always present, unlike the other fields that select guests.
   {key: 'all', header: 'GUESTS', format: (_value, job) => coverageOf(job)},
   {key: 'storage'},
   {key: 'keep', format: (value) => formatRetention(value as Retention)},
@@ -32,7 +32,7 @@ export const jobColumns: readonly Column<JobView>[] = [
   {key: 'notificationMode', default: false},
 ]
 
-/** `web, db`, `all but scratch`, `pool lab on pve1`. */
+/** Describes the guests of a job, e.g. `web, db`, `all but scratch` or `pool lab on pve1`. */
 export function coverageOf({
   all,
   exclude,

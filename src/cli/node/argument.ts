@@ -14,7 +14,10 @@ export interface NodeArgument {
   readonly node?: string | undefined
 }
 
-/** The given node, or the only one. */
+/**
+ * Returns the given node, or the only node of the cluster. Without a given node, fails with `usage` if there are
+ * several, or with an API failure.
+ */
 export function nodeOf({node}: NodeArgument, pve: Pve): ResultAsync<string, Failure> {
   return node === undefined
     ? pve

@@ -27,7 +27,10 @@ const columns: readonly Column<NodeOverview>[] = [
   },
 ]
 
-/** @param maxWidth width of the table, in terminal cells */
+/**
+ * Formats the cluster status for a terminal.
+ * @param maxWidth width of the table, in terminal cells
+ */
 export function clusterStatusText(overview: ClusterHealth, maxWidth?: number): string {
   const head = overview.standalone ? 'single server, no cluster' : `cluster ${overview.name ?? ''}: ${quorum(overview)}`
   const {ceph, ha, quorumDevice, remarks} = overview

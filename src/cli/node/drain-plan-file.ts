@@ -6,6 +6,10 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {SavedDrainPlan} from '../../domain/migration/drain.js'
 import type {Runtime} from '../process/runtime.js'
 
+/**
+ * Reads a saved drain plan. Fails with `not-found` if the file is missing, with `usage` if it is unreadable, and with
+ * `config-invalid` if its content is invalid.
+ */
 export function readDrainPlan(runtime: Runtime, file: string): Result<SavedDrainPlan, Failure> {
   return files
     .readDrainPlan(path.resolve(runtime.cwd, file))
@@ -21,6 +25,7 @@ export function readDrainPlan(runtime: Runtime, file: string): Result<SavedDrain
     )
 }
 
+/** Saves a drain plan. Fails with `unexpected` if the file cannot be written. */
 export function writeDrainPlan(
   runtime: Runtime,
   file: string,

@@ -42,7 +42,7 @@ export function section<G extends GuestRef>(
   return guests.length === 0 ? [] : [title, ...guests.map((guest) => `  ${guestLabel(guest)}${textOf(guest)}`)]
 }
 
-/** `: pve1 -> pve2, online, 2.0 GiB` */
+/** Describes a move after the guest's name, e.g. `: pve1 -> pve2, online, 2.0 GiB`. */
 export function moveText({from, manner, memoryBytes, to}: Omit<PlannedMove, 'copies'>): string {
   return `: ${from} -> ${to}, ${manner}${memoryBytes > 0 ? `, ${formatSize(memoryBytes)}` : ''}`
 }

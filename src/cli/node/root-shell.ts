@@ -5,8 +5,8 @@ import type {Ssh} from '../shell/ssh.js'
 
 /**
  * Runs a program as root on a node, through OpenSSH.
- * @param options.batch never ask about passwords or host keys
- * @returns a failure with what the program, or ssh, prints
+ * @param options.batch never prompt for passwords or host keys
+ * @returns a failure with the error output of the program or of ssh
  */
 export function runAsRoot(
   ssh: Ssh,

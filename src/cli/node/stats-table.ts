@@ -4,7 +4,7 @@ import type {Figure} from '../output/chart.js'
 import type {Column} from '../output/columns.js'
 import {asRate, asBytes, asPercent, asShareOf, asUptime} from '../output/human.js'
 
-/** The figures that are shown for one node. */
+/** The usage metrics shown for a single node. */
 export function nodeFigures(stats: NodeStats): readonly Figure<NodeUsagePoint>[] {
   const {cpuUsage, cpus, ioWait, loadAverage} = stats
   const amount = (

@@ -39,14 +39,17 @@ export function fieldAt(row: unknown, path: string): unknown {
   return value
 }
 
-/** `memoryBytes` -> `MEMORY BYTES`, `placement.node` -> `NODE`. */
+/** Derives a heading from a key: `memoryBytes` -> `MEMORY BYTES`, `placement.node` -> `NODE`. */
 export function headerOf<Row>(column: Column<Row>): string {
   if (column.header !== undefined) return column.header
   const last = column.key.slice(column.key.lastIndexOf('.') + 1)
   return last.replaceAll(/([a-z\d])([A-Z])/g, '$1 $2').toUpperCase()
 }
 
-/** The columns that `--columns a,b` names, in this order. Without it, the default columns, or all with `--wide`. */
+/**
+ * The columns that `--columns a,b` names, in this order. Without it, the default columns, or all with `--wide`. Fails
+ * with `usage` for an unknown or ambiguous column.
+ */
 export function selectColumns<Row>(
   columns: readonly Column<Row>[],
   names: readonly string[] | undefined,
@@ -63,7 +66,10 @@ export function selectColumns<Row>(
   return ok(selected)
 }
 
-/** Sorts rows by a column. Equal rows keep their order. */
+/**
+ * Sorts rows by a column. Equal rows keep their order. Fails with `usage` for an unknown or ambiguous column, or an
+ * invalid direction.
+ */
 export function sortRows<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],

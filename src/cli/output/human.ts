@@ -3,10 +3,10 @@ import {formatSize} from '../../domain/text/size.js'
 
 /** Formats for cells: how tables show the raw values of the JSON. */
 
-/** 4294967296 -> `4 GiB` */
+/** Formats bytes: 4294967296 -> `4 GiB`. */
 export const asBytes = (value: unknown): string => (typeof value === 'number' ? formatSize(value) : String(value))
 
-/** `2 GiB of 8 GiB (25%)`, or only a part if some values are unknown */
+/** Formats usage as `2 GiB of 8 GiB (25%)`. Unknown values are omitted. */
 export const asShareOf = (used: number | undefined, all: number | undefined): string | undefined => {
   if (used === undefined || all === undefined)
     return used === undefined && all === undefined ? undefined : asBytes(used ?? all)
@@ -17,20 +17,20 @@ export const asRate = (value: unknown): string => `${asBytes(value)}/s`
 
 export const asList = (value: unknown): string => (Array.isArray(value) ? value.join(',') : String(value))
 
-/** `yes`, or nothing. */
+/** Formats true as `yes`, and anything else as an empty cell. */
 export const asYes = (value: unknown): string => (value === true ? 'yes' : '')
 
-/** 273600 (seconds) -> `3d 4h` */
+/** Formats seconds: 273600 -> `3d 4h`. */
 export const asUptime = (value: unknown): string => (typeof value === 'number' ? formatDuration(value) : String(value))
 
-/** 0.254 -> `25%`; below one percent with one digit */
+/** Formats a fraction: 0.254 -> `25%`. Values below one percent get one decimal. */
 export const asPercent = (value: unknown): string => {
   if (typeof value !== 'number') return String(value)
   const percent = value * 100
   return `${percent.toFixed(percent > 0 && percent < 1 ? 1 : 0)}%`
 }
 
-/** ISO 8601 -> `2026-01-31 12:00:05` in the time zone of this computer */
+/** Formats an ISO 8601 time in the local time zone: `2026-01-31 12:00:05`. */
 export const asTime = (value: unknown): string => {
   const time = new Date(String(value))
   if (Number.isNaN(time.getTime())) return String(value)

@@ -12,7 +12,10 @@ export interface Results<T> {
   readonly summary: {readonly ok: number; readonly failed: number; readonly skipped?: number}
 }
 
-/** @param requested number of targets; missing ones count as skipped */
+/**
+ * Summarizes the outcomes of several targets.
+ * @param requested number of targets; missing ones count as skipped
+ */
 export function resultsOf<T extends object>(done: readonly TargetResult<T>[], requested: number): Results<T> {
   const failed = done.filter((result) => !result.ok).length
   return {

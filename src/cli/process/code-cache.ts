@@ -50,8 +50,8 @@ export class CodeCache {
   }
 
   /**
-   * If the code of one file is missing, writes that of all files, because a new command also uses functions of other files that
-   * were not compiled before. If the disk is full or read-only, the next start compiles everything again.
+   * Writes the cache for all files if any file was missing from it, because a new command also compiles more functions
+   * of the cached files. If the disk is full or read-only, the next start compiles everything again.
    */
   write(): void {
     if (!this.#complete && path.isAbsolute(this.folder)) attempt(() => this.#writeAll())

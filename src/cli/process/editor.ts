@@ -15,9 +15,9 @@ export interface EditedText {
 }
 
 /**
- * Opens a text in `$VISUAL`, `$EDITOR` or vi, in a private file.
+ * Opens a text in `$VISUAL`, `$EDITOR` or vi, in a private file. Fails with `refused` if the editor exits with an
+ * error, and with `usage` if it cannot be started.
  * @param fileName its extension sets the file type
- * @returns `refused` if the editor failed, `usage` without an editor
  */
 export function editText(text: string, fileName: string, runtime: Runtime): ResultAsync<EditedText, Failure> {
   return new ResultAsync(edit(text, fileName, runtime))

@@ -23,12 +23,12 @@ export function timingOf(runtime: Runtime): Timing {
   return {now: () => runtime.now(), random: () => runtime.random(), sleep: (...args) => runtime.sleep(...args)}
 }
 
-/** Time zone of this computer. */
+/** Time zone of this machine. */
 export function localZone(): string {
   return new Intl.DateTimeFormat().resolvedOptions().timeZone
 }
 
-/** Local time of this computer. */
+/** Local time of this machine. */
 export function localClock(runtime: Pick<Runtime, 'now'>): ZonedTime {
   return clockOf(localZone())(runtime.now() / 1000)
 }

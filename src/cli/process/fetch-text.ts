@@ -58,17 +58,17 @@ async function ask(url: string, signal: AbortSignal, ca: string | undefined): Pr
       },
     )
     sent.on('error', (error) => resolve(err(unreachable(url, error))))
-    // There is no answer or error if the server wants another protocol.
+    // If the server switches protocols, Node emits neither a response nor an error.
     sent.on('upgrade', (_, socket) => {
       socket.destroy()
-      resolve(err(cannot('protocol-error', url, 'server wants another protocol')))
+      resolve(err(cannot('protocol-error', url, 'the server switched to another protocol')))
     })
     sent.end()
   })
 }
 
 async function plainRequest(): Promise<typeof import('node:http').request> {
-  // eslint-disable-next-line boundaries/dependencies -- loaded for an address without TLS alone, long after the start
+  // eslint-disable-next-line boundaries/dependencies -- only loaded for plain HTTP, long after startup
   const http = await import('node:http')
   return http.request
 }

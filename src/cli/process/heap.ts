@@ -4,8 +4,10 @@ import {getHeapStatistics, setFlagsFromString} from 'node:v8'
 const LARGE_HEAP_BYTES = 48 * 2 ** 20
 
 /**
- * By default, Node.js lets the heap grow to four times its live size. With 400,000 files, that is more than 300 MiB.
- * @param fromBytes the heap size at which the limit begins. In a small heap, streaming data would cause constant collections.
+ * Limits heap growth. By default, Node.js lets the heap grow to four times its live size, which exceeds 300 MiB with
+ * 400,000 files.
+ * @param fromBytes the heap size at which the limit begins. In a small heap, streaming data would cause constant
+ * collections.
  */
 export function limitHeapGrowth(fromBytes = LARGE_HEAP_BYTES): void {
   try {

@@ -5,13 +5,17 @@ import {ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {Runtime} from './runtime.js'
 
-/** A file on this computer, or stdin for `-`. */
+/** A file on this machine, or stdin for `-`. */
 export interface LocalSource {
   /** File name without its folder; absent for stdin. */
   readonly name?: string
   readonly bytes: AsyncIterable<Uint8Array>
 }
 
+/**
+ * Opens a local file, or stdin for `-`. Fails with `not-found` if the file is missing, and with `usage` if it is a
+ * folder or unreadable.
+ */
 export function localSource(runtime: Runtime, file: string): ResultAsync<LocalSource, Failure> {
   if (file === '-') return new ResultAsync(Promise.resolve(ok({bytes: asBytes(runtime.stdin)})))
   const full = path.resolve(runtime.cwd, file)
@@ -25,7 +29,7 @@ export function localSource(runtime: Runtime, file: string): ResultAsync<LocalSo
   )
 }
 
-/** Writes a file on this computer. The file appears only after `commit`. */
+/** Writes a file on this machine. The file appears only after `commit`. */
 export interface LocalSink {
   write(bytes: Uint8Array): Promise<void>
   commit(): ResultAsync<void, Failure>
@@ -35,7 +39,8 @@ export interface LocalSink {
 
 /**
  * Writes to a file, or to stdout for `-`. In a folder, the file gets the name of the source. Existing files are
- * replaced atomically and keep their mode; pipes and devices are written directly.
+ * replaced atomically and keep their mode; pipes and devices are written directly. Fails with `usage` if the file
+ * cannot be written.
  */
 export function localSink(
   runtime: Runtime,

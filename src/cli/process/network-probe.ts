@@ -13,7 +13,7 @@ const WORDS = dictionary<string>({
   ENOTFOUND: 'has an unknown name',
 })
 
-/** Sends network probes from this computer. Node's modules are loaded when the first probe needs them. */
+/** Sends network probes from this machine. Node's modules are loaded when the first probe needs them. */
 export const networkProbe: NetworkProbe = {
   async tcp(host, port, limits) {
     const net = await import('node:net')
@@ -29,7 +29,7 @@ export const networkProbe: NetworkProbe = {
   async http(url, {anyCertificate, ...limits}) {
     const chain = new RedirectChain(url)
     const {host} = chain.url
-    // eslint-disable-next-line boundaries/dependencies -- loaded by a probe alone, long after the start
+    // eslint-disable-next-line boundaries/dependencies -- only loaded by a probe, long after startup
     const [http, https] = await Promise.all([import('node:http'), import('node:https')])
     return settle(limits, host, (signal, done) => {
       let request: ClientRequest
@@ -54,7 +54,7 @@ export const networkProbe: NetworkProbe = {
   },
 }
 
-/** One attempt, ended by its outcome, its time, or Ctrl-C; nothing of it stays behind. */
+/** Runs one probe until it finishes, times out or is interrupted, and then releases its resources. */
 function settle(
   {timeoutMs, signal}: ProbeLimits,
   label: string,

@@ -5,12 +5,15 @@ import {decodeText} from '../../domain/text/decode.js'
 
 import type {Runtime} from './runtime.js'
 
-/** Reads stdin as text; supports the usual encodings. */
+/**
+ * Reads stdin as UTF-8 or UTF-16 text. Fails with `usage` if the data is not text, and with `unexpected` on a read
+ * error.
+ */
 export function readStdin(runtime: Runtime): ResultAsync<string, Failure> {
   return readStdinBytes(runtime, Infinity).andThen((bytes) => decodeText(bytes, 'stdin'))
 }
 
-/** Reads a text file; supports the usual encodings. */
+/** Reads a UTF-8 or UTF-16 text file. Fails with `usage` if the file is unreadable or not text. */
 export function readTextFile(path: string): ResultAsync<string, Failure> {
   return ResultAsync.fromPromise(readFile(path), (error) =>
     failure('usage', `cannot read "${path}": ${(error as NodeJS.ErrnoException).code ?? 'unknown reason'}`, {
@@ -19,7 +22,10 @@ export function readTextFile(path: string): ResultAsync<string, Failure> {
   ).andThen((bytes) => decodeText(bytes, `the file "${path}"`))
 }
 
-/** @param maxBytes reads at most one byte more, so that the caller can detect larger input */
+/**
+ * Reads a stream into memory. Fails with `unexpected` on a read error.
+ * @param maxBytes reads at most one byte more, so that the caller can detect larger input
+ */
 export function readBytes(
   source: AsyncIterable<Uint8Array | string>,
   what: string,
@@ -43,7 +49,7 @@ export function readBytes(
   )
 }
 
-/** Like `readBytes`, for stdin. */
+/** Like `readBytes`, for stdin. Fails with `unexpected` on a read error. */
 export function readStdinBytes(runtime: Runtime, maxBytes: number): ResultAsync<Uint8Array, Failure> {
   return readBytes(runtime.stdin, 'stdin', maxBytes)
 }

@@ -25,7 +25,10 @@ export interface ProcessEnd {
   readonly stderr: Uint8Array
 }
 
-/** Runs a program on this computer, and waits until it ends. No shell is involved. */
+/**
+ * Runs a program on this machine, and waits until it ends. No shell is involved. Fails with `not-supported` if the
+ * program cannot be started.
+ */
 export function runProcess(runtime: Runtime, plan: ProcessPlan): ResultAsync<ProcessEnd, Failure> {
   return ResultAsync.fromPromise(start(runtime, plan), (error) => {
     const {code, message} = error as NodeJS.ErrnoException
@@ -83,7 +86,7 @@ async function drain(
   return Buffer.concat(kept)
 }
 
-/** Sends the input to the program. It is no error if the program ends, or closes its stdin, before it has read everything. */
+/** Sends the input to the program. The program may exit, or close its stdin, before it has read everything. */
 async function feed(
   sink: NodeJS.WritableStream | null,
   source: AsyncIterable<Uint8Array | string> | 'none',

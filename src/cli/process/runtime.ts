@@ -35,7 +35,7 @@ export interface RawStreams {
 
 export type StopSignal = 'SIGHUP' | 'SIGINT' | 'SIGTERM'
 
-/** Everything that a command uses of its process. Tests pass their own. */
+/** Everything that a command needs from its process. Tests pass their own implementation. */
 export interface Runtime {
   /** The arguments after the program's name. */
   readonly argv: readonly string[]
@@ -56,7 +56,7 @@ export interface Runtime {
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
   /** A random number in [0, 1); not for secrets. */
   random(): number
-  /** Gives this process, and the programs that it starts, less of the processor and the disks than others. */
+  /** Lowers the CPU and I/O priority of this process and its children. */
   lowerPriority?(): Promise<void>
   /** Replaces the process that undoes unconfirmed changes. For tests with a simulated clock. */
   startWatchdog?(): DetachedProcess
@@ -70,7 +70,7 @@ export interface Runtime {
   onStdoutClosed(handler: () => void): () => void
 }
 
-/** A value of `nice`, whose range is from -20 to 19. */
+/** The `nice` value for low-priority work, on a scale from -20 to 19. */
 const LOW_PRIORITY = 10
 
 /** The runtime of a real process. */
@@ -91,7 +91,7 @@ export function processRuntime(): Runtime {
     async lowerPriority() {
       os.setPriority(Math.max(os.getPriority(), LOW_PRIORITY))
       const {spawnSync} = await import('node:child_process')
-      // Without this program, Linux derives the priority for disks from the other one.
+      // If ionice is not installed, Linux derives the I/O priority from the CPU priority.
       spawnSync('ionice', ['-c', '2', '-n', '7', '-p', String(process.pid)], {stdio: 'ignore'})
     },
     setExitCode(code) {

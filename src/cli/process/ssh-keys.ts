@@ -77,7 +77,11 @@ function agentFailure(error: Error & {code?: number | string | null}): Failure {
   })
 }
 
-/** @param source `https://…`, or a user of one of the sites in `HOSTS` */
+/**
+ * Downloads public SSH keys. Fails with `usage` for an invalid source or invalid keys, and with `unreachable` if the
+ * download fails.
+ * @param source `https://…`, or a user of one of the sites in `HOSTS`
+ */
 export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): ResultAsync<string[], Failure> {
   const url = urlOf(source)
   if (url === undefined) {
@@ -89,7 +93,7 @@ export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): Result
 
   const get = async (ended: AbortSignal): Promise<string> => {
     const reply = await fetch(url, {signal: ended})
-    // These keys can log in, so they are never fetched over a connection that can be forged.
+    // These keys grant access, so they are never fetched over an unauthenticated connection.
     if (!reply.url.startsWith('https:')) throw new Error('redirects to a URL without https')
     if (!reply.ok) throw new Error(`server returned ${reply.status}`)
     const text = await reply.text()

@@ -27,7 +27,8 @@ export const PIECE_BYTES = 512 * 1024
 
 /**
  * Opens a file, or stdin for `-`. Uploads need the size first, so stdin is buffered in a temporary file unless its size
- * is given.
+ * is given. Fails with `not-found` for a missing file, with `usage` for other unusable input, with `no-capacity` if the
+ * temporary folder is full, and with `interrupted`.
  */
 export function uploadSource(
   runtime: Runtime,
@@ -60,7 +61,7 @@ async function fromFile(
     return fail('usage', `"${file}" is a folder`, {hint: 'Use a single file'})
   }
 
-  // a named pipe, or the output of another program: <(…)
+  // The path is a named pipe, or a process substitution such as `<(…)`.
   return fromStream(handle.createReadStream({autoClose: false}), () => handle.close(), options)
 }
 
@@ -74,7 +75,7 @@ async function fromStdin(runtime: Runtime, options: SourceOptions): Promise<Resu
   return fromStream(stdin, async () => stdin.destroy?.(), {...options, sizeBytes: known})
 }
 
-/** stdin can be a regular file: `< debian.iso`. */
+/** Returns the size of stdin if it is a regular file, as with `< debian.iso`. */
 function plainFileSize(fd: number | undefined): number | undefined {
   if (fd === undefined) return undefined
   const stats = fstatSync(fd)

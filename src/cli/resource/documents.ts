@@ -88,7 +88,10 @@ const TYPE_NAMES = new Map([
   ['string', 'a single value'],
 ])
 
-/** Unlike configuration files, resource files hold no secrets under known keys, so the findings can quote a wrong value. */
+/**
+ * Explains a schema issue. Unlike config files, resource files hold no secrets under known keys, so the findings can
+ * quote a wrong value.
+ */
 function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabulary, format: Format): Finding[] {
   const {path} = issue
   const value = valueAt(document, path)

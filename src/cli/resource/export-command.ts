@@ -49,7 +49,10 @@ export abstract class ExportCommand extends BaseCommand {
     return this.present(documents, {text: ''})
   }
 
-  /** @param isCovered true for the kinds that were exported completely */
+  /**
+   * Writes the export to a folder, and reports what changed.
+   * @param isCovered true for the kinds that were exported completely
+   */
   protected async save(
     {resources, unreadable}: Export,
     to: string,

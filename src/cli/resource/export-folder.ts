@@ -40,7 +40,10 @@ export class ExportFolder {
     private readonly files: readonly ExistingFile[],
   ) {}
 
-  /** @param folder an absolute path, which need not exist yet */
+  /**
+   * Reads the existing files of an export folder.
+   * @param folder an absolute path, which need not exist yet
+   */
   static async open(folder: string): Promise<Result<ExportFolder, Failure>> {
     if (!fs.existsSync(folder)) return ok(new ExportFolder(folder, []))
     if (!fs.statSync(folder).isDirectory())
@@ -67,7 +70,10 @@ export class ExportFolder {
     return this.files.flatMap((file) => exportedIn(file) ?? [])
   }
 
-  /** @param deleted resources from `exported` that no longer exist */
+  /**
+   * Plans which files to write, keep and remove.
+   * @param deleted resources from `exported` that no longer exist
+   */
   plan(resources: readonly Exported[], deleted: readonly Desired[]): PlannedFile[] {
     const fileOf = new Map(
       this.files.flatMap((file) => file.resources.map((resource) => [keyOf(resource), file] as const)),
@@ -132,13 +138,16 @@ function exportedIn({resources: [resource, ...others], text}: ExistingFile): Des
   return isExported ? resource : undefined
 }
 
-/** True if the file is still where an export has put it, under a name that its guest no longer has. */
+/** True if an exported file still has its original path, but its guest has been renamed. */
 function isRenamed(file: ExistingFile, resource: Exported): boolean {
   const earlier = exportedIn(file)
   return earlier !== undefined && file.path.startsWith(pathStem(earlier)) && pathStem(earlier) !== pathStem(resource)
 }
 
-/** The keys that the user has added and the server cannot report: references to secrets, and keys that only count at creation. */
+/**
+ * The keys that the user has added and the server cannot report: references to secrets, and keys that only apply at
+ * creation.
+ */
 function unreportedKeys({document, secrets}: Desired, resource: Exported): Document {
   const {fields} = kindOf(resource)
   const isCreationOnly = (key: string) => Object.hasOwn(fields, key) && fields[key]?.toApi === undefined

@@ -16,7 +16,10 @@ import {DocumentParser} from './documents.js'
 /** Files in a repository that are YAML or JSON, but describe no resources. */
 const OTHER_FILES = /^(\.|node_modules$)|\.schema\.json$/
 
-/** The config file may lie next to the resources. A node, pool or guest can be named `homelab` too, so the content decides. */
+/**
+ * True for a homelab config file among the resource files. A node, pool or guest can be named `homelab` too, so the
+ * content decides.
+ */
 function isConfigFile(file: string): boolean {
   return /^homelab\.ya?ml$/.test(path.basename(file)) && !/^(kind|name):/m.test(fs.readFileSync(file, 'utf8'))
 }
@@ -48,7 +51,10 @@ export async function loadResources(paths: readonly string[], runtime: Runtime):
   })
 }
 
-/** A file itself, or the YAML and JSON files below a folder. The paths start as the given one does. */
+/**
+ * Returns the file itself, or the YAML and JSON files below a folder, with the given path as prefix. Fails with `usage`
+ * if a path cannot be read.
+ */
 export function resourceFiles(given: string, cwd: string): Result<string[], Failure> {
   const visited = new Set<string>()
   const walk = (name: string): string[] => {

@@ -13,7 +13,7 @@ const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
 ])
 const INDENT = '    '
 
-/** The text of `diff`, and of the plan of `apply` and `undo`. Resources about which there is nothing to say are only counted. */
+/** Formats the output of `diff`, and the plan of `apply` and `undo`. Unchanged resources are only counted. */
 export function planText(reports: readonly ResourceReport[], restarts = false): string {
   const blocks = reports.map((report) => reportLines(report, restarts)).filter((lines) => lines.length > 0)
   return [...blocks.flat(), ...(blocks.length > 0 ? [''] : []), summaryOf(reports)].join('\n')
@@ -155,7 +155,7 @@ function problemText({hint, key, message}: Problem): string {
   return `${key === undefined ? '' : `${key}: `}${message}${hint === undefined ? '' : `. ${hint}`}`
 }
 
-/** A line break from the server must not start a line that looks like part of the plan. */
+/** Keeps a text on one line, so that a line break from the server cannot forge a line of the plan. */
 function oneLine(text: string): string {
   return text.replaceAll(/[\n\r]/g, ' ')
 }

@@ -87,7 +87,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     const text = planText(plan.preview.resources, flags.restart)
     if (flags['dry-run'] === true)
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
-    // The log of a pipeline should show what was changed, although nobody is asked.
+    // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.note(text)
     const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
     const applied = (await carryOut(this, explained, flags, {
@@ -101,7 +101,7 @@ export abstract class ResourceCommand extends UndoableCommand {
   }
 }
 
-/** Says how far a failed run got. */
+/** Adds the number of completed changes to a failure. */
 function withProgress(cause: Failure): Failure {
   const {applied = [], planned} = cause.details as {applied?: readonly ResourceReport[]; planned?: number}
   const progress = `${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: homelab proxmox history`

@@ -11,7 +11,10 @@ import type {Desired, SecretReference} from '../../domain/resource/resource.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {splitCommand} from '../../domain/text/split-command.js'
 
-/** Reads the secret that a file refers to. A path is relative to that file. */
+/**
+ * Reads the secret that a file refers to. A path is relative to that file. Fails with `config-invalid` if the secret
+ * cannot be read, and with `usage` for a command with an unclosed quote.
+ */
 export function readSecret(
   reference: SecretReference,
   desired: Desired,
@@ -26,7 +29,8 @@ export function readSecret(
 }
 
 /**
- * Saves a new secret in a private file, so that it is neither lost nor printed into the log of a pipeline.
+ * Saves a new secret in a private file, so that it is neither lost nor printed into the log of a pipeline. Fails with
+ * `unexpected` if the file cannot be written.
  * @returns the path of the file
  */
 export function saveSecret(name: string, secret: Secret, environment: AppEnvironment): Result<string, Failure> {
@@ -49,6 +53,6 @@ function sourceOf({from, reference}: SecretReference, folder: string, home: stri
   if (from === 'file') return ok({kind: 'file', path: path.resolve(folder, reference.replace(/^~(?=\/)/, home))})
   const argv = splitCommand(reference)
   return argv === undefined
-    ? fail('usage', 'has a quote that is not closed', {hint: 'Close it, or write a list of words'})
+    ? fail('usage', 'has an unclosed quote', {hint: 'Close it, or write a list of words'})
     : ok({kind: 'command', argv})
 }

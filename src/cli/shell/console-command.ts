@@ -54,8 +54,8 @@ export interface ConsoleReport {
 
 const LAST_WORDS: Readonly<Record<ConsoleEnd, string>> = {
   closed: 'ended',
-  detached: 'left; programs there keep running',
-  'input-ended': 'left at the end of the input',
+  detached: 'disconnected; its programs keep running',
+  'input-ended': 'disconnected at the end of the input',
 }
 
 /** Connects the terminal to the console of a guest or node. stdout contains only the console's output. */
@@ -66,7 +66,10 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
   /** Hint for users who see an empty screen. */
   protected readonly advice: string | undefined = undefined
 
-  /** @param open opens the console for the arguments */
+  /**
+   * Connects the terminal to a console until the session ends.
+   * @param open opens the console for the arguments
+   */
   protected async sit(
     flags: ConsoleFlags,
     open: (service: ConsoleService) => PromiseLike<Result<WaitingConsole, Failure>>,
@@ -95,10 +98,10 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
     }
 
     if (flags.stdin) return
-    const why = this.globals['no-input'] ? '--no-input is set' : streams.isTerminal ? undefined : 'stdin is not one'
+    const why = this.globals['no-input'] ? '--no-input is set' : streams.isTerminal ? undefined : 'stdin is redirected'
     if (why === undefined) return
     this.fail('usage', `a console needs a terminal: ${why}`, {
-      hint: 'Run it on a terminal, or type the input from stdin with --stdin',
+      hint: 'Run it in a terminal, or send piped input with --stdin',
     })
   }
 
@@ -112,7 +115,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
       begin: () => {
         this.progress.stop()
         const restore = piped ? undefined : streams.raw()
-        const leave = escape === undefined ? '' : `. Leave it with ${nameOfEscapeKey(escape)}`
+        const leave = escape === undefined ? '' : `. Disconnect with ${nameOfEscapeKey(escape)}`
         this.note(`connected to ${what}${leave}${this.advice === undefined ? '' : `. ${this.advice}`}`)
         if (restore === undefined) return () => {}
         // In raw mode, the cursor must be moved to the first column.

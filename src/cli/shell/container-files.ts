@@ -18,7 +18,8 @@ export interface ContainerPlace {
 }
 
 /**
- * Copies a file to a container, and compares the size of the result.
+ * Copies a file to a container, and compares the size of the result. Fails with `outcome-unknown` if the sizes differ,
+ * and otherwise like `pullFromContainer`.
  * @returns its size in bytes
  */
 export function pushToContainer(
@@ -42,7 +43,8 @@ export function pushToContainer(
 }
 
 /**
- * Copies a file from a container.
+ * Copies a file from a container. Fails with `interrupted` on a signal, with the `fileFailure` for an error in the
+ * container, and otherwise like `runInContainer`.
  * @returns its size in bytes
  */
 export function pullFromContainer(place: ContainerPlace, path: string, sink: LocalSink): ResultAsync<number, Failure> {

@@ -20,9 +20,9 @@ export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 's
 }
 
 /**
- * Runs a command in a container. The API does not support this, so OpenSSH connects to the container's node, and `pct exec` runs
- * the command there.
- * @returns `unreachable` for exit code 255, which always means that ssh has failed
+ * Runs a command in a container. The API does not support this, so OpenSSH connects to the container's node and runs
+ * `pct exec`. Fails with `conflict` if the container is not running, with `not-supported` if ssh is missing, and with
+ * `unreachable` for exit code 255, which always means that ssh has failed.
  */
 export function runInContainer(
   ssh: Ssh,
@@ -48,7 +48,7 @@ function sshFailed(container: Guest, target: SshTarget, {stderr}: ProcessEnd): F
     'unreachable',
     `ssh to ${sshLabel(target)} (${container.node}) ended with 255: it could not connect or log in, or the connection was lost${said === '' ? '' : `: ${said}`}`,
     {
-      hint: `Try it: ssh ${sshLabel(target)} true. Another address, user, port or key goes into the configuration of the context: ssh: {user: root, identityFile: …, hosts: {${container.node}: ADDRESS}}`,
+      hint: `Try it: ssh ${sshLabel(target)} true. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${container.node}: ADDRESS}}`,
       details: {reason: 'ssh', node: container.node, host: target.host, user: target.user},
     },
   )

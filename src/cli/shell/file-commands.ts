@@ -57,7 +57,7 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     this.unwrap(wholePath(remote))
     if (!/[/\\]$/.test(remote)) return remote
     if (sourceName !== undefined) return `${remote}${sourceName}`
-    this.fail('usage', `"${remote}" is a folder, and stdin has no name`, {hint: 'Give the path of a file'})
+    this.fail('usage', `"${remote}" is a folder, and stdin has no name`, {hint: 'Use the path of a file'})
   }
 }
 

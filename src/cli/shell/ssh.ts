@@ -22,7 +22,7 @@ export class Ssh {
     private readonly pve: Pve,
   ) {}
 
-  /** @returns `not-supported` if ssh is not installed, or if the simulator cannot run the command */
+  /** Runs ssh. Fails with `not-supported` if ssh is not installed, or if the simulator cannot run the command. */
   run(target: SshTarget, run: SshRun): ResultAsync<ProcessEnd, Failure> {
     if (this.pve.simulatesHosts) return this.simulate(target, run)
     const args = [...sshArguments(target, run), ...(run.line === undefined ? [] : [run.line])]

@@ -15,7 +15,7 @@ export const simulatorFlags = {
   }),
 }
 
-/** `20`, `0.5`, `instant`, `stepped`. */
+/** The simulator's clock speed: a factor such as `20` or `0.5`, `instant`, or `stepped`. */
 export const speedFlag = Flags.custom<number | 'instant' | 'stepped'>({
   helpValue: 'FACTOR|instant|stepped',
   async parse(text) {

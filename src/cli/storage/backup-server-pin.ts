@@ -6,8 +6,9 @@ import type {Prompt} from '../terminal/prompt.js'
 const COMPARE = 'Compare it on the server: proxmox-backup-manager cert info'
 
 /**
- * Shows the certificate of a Proxmox Backup Server, and returns its fingerprint after the user has confirmed it; undefined if the
- * system trusts the certificate.
+ * Shows the certificate of a Proxmox Backup Server, and returns its fingerprint after the user has confirmed it;
+ * undefined if the system trusts the certificate. Fails with `refused` if the user declines. Failures of the connection
+ * and the prompt are passed on.
  */
 export function backupServerPin(
   server: string,

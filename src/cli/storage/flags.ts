@@ -119,7 +119,10 @@ export type StorageFlagValues = Readonly<Record<string, unknown>> &
     readonly 'password-file'?: string | undefined
   }
 
-/** The values of the flags by their names in the API, without secrets. */
+/**
+ * The values of the flags by their names in the API, without secrets. Fails with `usage` for an invalid retention
+ * policy.
+ */
 export function valuesFrom(type: StorageTypeName, flags: StorageFlagValues): Result<StorageValues, Failure> {
   const {changeable = [], fixed = [], required = []} = storageTypeOf(type) ?? {}
   const values: Record<string, boolean | number | string> = {}
@@ -146,7 +149,7 @@ export function valuesFrom(type: StorageTypeName, flags: StorageFlagValues): Res
 
 const OPEN: ReadonlySet<string> = new Set(['create-base-path', 'create-subdirs', 'snapshot-as-volume-chain'])
 
-/** `a, b` -> `a,b` */
+/** Normalizes a comma-separated list: `a, b` -> `a,b`. */
 export function wordsOf(text: string | undefined): string | undefined {
   return text
     ?.split(',')

@@ -34,7 +34,10 @@ export type KeepFlagValues = {readonly keep?: Retention | undefined} & {
   readonly [rule in `keep-${(typeof KEEP_RULES)[number]}`]?: number | undefined
 }
 
-/** The retention policy from the flags. Single flags override `--keep`; undefined if there are none. */
+/**
+ * The retention policy from the flags. Single flags override `--keep`; undefined if there are none. Fails with `usage`
+ * if `keep-all` is combined with other rules.
+ */
 export function retentionOf(flags: KeepFlagValues): Result<Retention, Failure> | undefined {
   const single = KEEP_RULES.flatMap((rule) => {
     const count = flags[`keep-${rule}`]

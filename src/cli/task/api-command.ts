@@ -91,7 +91,7 @@ export abstract class ApiCommand extends BaseCommand {
   }
 }
 
-/** `key=value` pairs; a repeated key makes a list. */
+/** Parses `key=value` pairs; a repeated key makes a list. Fails with `usage` if a pair has no key or no `=`. */
 export function parseParams(pairs: readonly string[]): Result<Record<string, string | string[]>, Failure> {
   const params: Record<string, string | string[]> = {}
   for (const pair of pairs) {

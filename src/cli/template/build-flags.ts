@@ -67,8 +67,8 @@ export const templateBuildFlags = {
 }
 
 /**
- * Builds the request. Flags override the defaults of the configuration. The default disk size is not used, because it would
- * enlarge the image's disk.
+ * Builds the request. Flags override the defaults of the configuration. The default disk size is not used, because it
+ * would enlarge the image's disk. Fails with `usage` for an invalid checksum.
  */
 export function readTemplateBuild(
   image: CloudImage,

@@ -4,7 +4,10 @@ import type {AppEnvironment} from '../../config/locations.js'
 import type {Failure} from '../../domain/failure.js'
 import {imageCatalogue, type CloudImage} from '../../domain/template/image-catalogue.js'
 
-/** The built-in images, and those of the configuration. */
+/**
+ * Returns the built-in images and those from the configuration. Fails with `config-invalid` if the configuration is
+ * invalid.
+ */
 export function knownImages(environment: AppEnvironment): ResultAsync<CloudImage[], Failure> {
   return loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images))
 }

@@ -34,7 +34,7 @@ export class Interruption implements RunningTasks {
     return this.#controller.signal
   }
 
-  /** Signal that aborts requests. */
+  /** The abort signal for API requests. */
   get requests(): AbortSignal {
     return this.#requests.signal
   }

@@ -4,7 +4,10 @@ import {wantsColor, type Runtime} from '../process/runtime.js'
 /** Shows the current step on stderr. */
 export interface Progress {
   start(text: string): void
-  /** @param fraction 0..1, if known */
+  /**
+   * Updates the text of the current step.
+   * @param fraction progress from 0 to 1, if known
+   */
   update(text: string, fraction?: number): void
   /** Shows lines below the current step, until the next call replaces them. Only on a terminal. */
   details(lines: readonly string[]): void

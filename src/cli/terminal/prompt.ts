@@ -16,7 +16,10 @@ const SHORTEST = 5
 /** Asks questions. `flag` is the one that answers the question without a terminal, e.g. `--yes`. */
 export interface Prompt {
   readonly possible: boolean
-  /** @param suggested the default answer */
+  /**
+   * Asks a yes/no question.
+   * @param suggested the default answer
+   */
   confirm(question: string, flag: string, suggested?: boolean): ResultAsync<boolean, Failure>
   /** Confirms a change that cannot be undone: true only if exactly this name is typed. */
   confirmName(question: string, name: string, flag: string): ResultAsync<boolean, Failure>

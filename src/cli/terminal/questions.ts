@@ -9,7 +9,7 @@ export type Answers = Readonly<Record<string, readonly string[]>>
 
 export interface Choice {
   readonly value: string
-  /** Text of the choice. After it was chosen, everything after two blanks is omitted. */
+  /** Text of the choice. Once it is selected, everything after a double space is hidden. */
   readonly text: string
   /** Shown while the choice is highlighted. */
   readonly details?: string | undefined
@@ -30,7 +30,7 @@ export interface Question {
   readonly usual?: (answers: Answers) => string | undefined
   /** A suggested text, which is included in the resulting command. */
   readonly suggested?: string
-  /** Returns what is wrong with a typed answer. */
+  /** Validates a typed answer, and returns the error message if it is invalid. */
   readonly check?: (text: string, answers: Answers) => string | undefined
   readonly isMany?: boolean
   /** Message if there are no choices. Then the previous question is asked again. */
@@ -117,7 +117,7 @@ async function ask(
           message,
           ...defined({default: usual ?? question.suggested}),
           validate: (typed) =>
-            (typed.trim() === '' ? 'an answer is needed' : question.check?.(typed.trim(), answers)) ?? true,
+            (typed.trim() === '' ? 'an answer is required' : question.check?.(typed.trim(), answers)) ?? true,
         },
         context,
       )

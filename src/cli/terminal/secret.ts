@@ -8,7 +8,8 @@ import {readStdin} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 
 /**
- * Reads a secret from the first line of a file.
+ * Reads a secret from the first line of a file. Fails with `usage` if the file is unreadable, empty, or accessible to
+ * other users.
  * @param flag flag with the file name, for messages: `--password-file`
  */
 export function secretInFile(flag: string, file: string, {cwd, env, uid}: Runtime): ResultAsync<Secret, Failure> {
@@ -18,7 +19,7 @@ export function secretInFile(flag: string, file: string, {cwd, env, uid}: Runtim
       // A usage error, because the file was named on the command line.
       kind: 'usage',
       message: `${flag}: ${message}`,
-      hint: hint?.startsWith('chmod') === true ? hint : 'The first line has to be the secret',
+      hint: hint?.startsWith('chmod') === true ? hint : 'Put the secret on the first line of the file',
     }),
   )
 }
@@ -27,7 +28,7 @@ export function secretInFile(flag: string, file: string, {cwd, env, uid}: Runtim
 export const secretFrom = (flag: string, file: string, runtime: Runtime): ResultAsync<Secret, Failure> =>
   file === '-' ? secretOnStdin(flag, runtime) : secretInFile(flag, file, runtime)
 
-/** Reads a secret from stdin, which must be a single line. */
+/** Reads a secret from stdin, which must be a single line. Fails with `usage` for any other input. */
 export function secretOnStdin(flag: string, runtime: Runtime): ResultAsync<Secret, Failure> {
   return readStdin(runtime)
     .map((text) => text.replace(/\r?\n$/, ''))

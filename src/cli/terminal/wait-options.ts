@@ -54,13 +54,19 @@ export class ConnectionNotes {
 
   constructor(private readonly say: (text: string) => void) {}
 
-  /** @param lost undefined after a reply */
+  /**
+   * Reports a change of the connection state.
+   * @param lost the failure, or undefined after a reply
+   */
   notify(wait: string, lost: Failure | undefined): void {
     if (lost === undefined) this.#answered(wait)
     else this.#missing(wait, `connection lost, reconnecting: ${lost.message}`, 'connection restored')
   }
 
-  /** @returns a function to call when the request ends */
+  /**
+   * Reports a slow request.
+   * @returns a function to call when the request ends
+   */
   slow(seconds: number): (answered: boolean) => void {
     const request = Symbol('request')
     this.#missing(

@@ -50,7 +50,7 @@ export interface TopState {
   readonly problem?: string
 }
 
-/** Another command of this program that uses the terminal for a while. */
+/** Another homelab command that takes over the terminal until it ends. */
 export interface Errand {
   readonly id: string
   readonly argv: readonly string[]

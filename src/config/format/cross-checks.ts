@@ -146,7 +146,10 @@ function checkCommand(value: unknown, path: readonly PropertyKey[]): Finding[] {
   return [{path, message: 'has an unclosed quote', remedy: 'close it, or use a list of words'}]
 }
 
-/** @param required name of the missing value if no key is set */
+/**
+ * Checks that at most one of several keys is set.
+ * @param required name of the missing value if no key is set
+ */
 function oneOf(fields: Fields, keys: readonly string[], path: PropertyKey[], required?: string): Finding[] {
   const present = keys.filter((key) => fields[key] !== undefined)
   if (present.length === 0 && required !== undefined) {

@@ -8,13 +8,16 @@ import type {Finding} from './cross-checks.js'
 export interface Vocabulary {
   /** The allowed keys at a path, for "did you mean". */
   readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
-  /** Returns how to write the value at a path, if there are several ways. If undefined, the value can be a text or a list of texts. */
+  /**
+   * Returns the hint on how to write the value at a path, if it has several forms. If undefined, the value can be a
+   * string or a list of strings.
+   */
   readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
 }
 
 /** Explains an issue of zod. Never includes the value, which may be a secret. */
 export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Finding[] {
-  const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a text or a list of texts'
+  const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a string or a list of strings'
   const path = issue.path
   if (issue.code !== 'unrecognized_keys' && valueAt(root, path) === undefined) {
     return [{path, message: 'is missing', remedy: 'add it'}]
@@ -28,7 +31,7 @@ export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): F
         return {
           path: [...path, key],
           message: 'is not a known key',
-          remedy: near === undefined ? `known are ${known.join(', ')}` : `did you mean ${near}?`,
+          remedy: near === undefined ? `known keys: ${known.join(', ')}` : `did you mean ${near}?`,
         }
       })
 
@@ -74,5 +77,5 @@ const NAMES = dictionary<string>({
   number: 'a whole number',
   object: 'a map of keys',
   record: 'a map of keys',
-  string: 'a text',
+  string: 'a string',
 })

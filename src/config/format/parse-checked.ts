@@ -29,7 +29,7 @@ export interface TextForm<T> extends Vocabulary {
   readonly explain?: (issue: $ZodIssue, value: unknown) => Finding[] | undefined
 }
 
-/** Reads YAML or JSON, and reports all problems with their positions. An empty text is an empty map. */
+/** Parses and validates YAML or JSON. An empty text is an empty map. Fails with all problems and their positions. */
 export function parseChecked<T>(text: string, file: string, form: TextForm<T>): Result<T, Problem[]> {
   return parseEach(text, file, form, false).map(({values: [only]}) => only as T)
 }
@@ -41,7 +41,8 @@ export interface Values<T> {
 }
 
 /**
- * Like `parseChecked`, for one or more values: a list, or several documents.
+ * Like `parseChecked`, for one or more values: a list, or several documents. Fails with all problems and their
+ * positions.
  * @param several false: allow only a single value
  */
 export function parseEach<T>(
@@ -72,7 +73,10 @@ export interface LocatedValue {
   locate(finding: Finding): Problem
 }
 
-/** Parses YAML or JSON without checking it against a schema. Empty documents are skipped. */
+/**
+ * Parses YAML or JSON without checking it against a schema. Empty documents are skipped. Fails with the syntax problems
+ * and their positions.
+ */
 export function readValues(
   text: string,
   file: string,
@@ -107,7 +111,7 @@ export function readValues(
   return ok(values)
 }
 
-/** Checks a value, and reports all its problems in the order of their positions. */
+/** Validates a parsed value. Fails with all its problems, in the order of their positions. */
 export function checkValue<T>({locate, value}: LocatedValue, form: TextForm<T>): Result<T, Problem[]> {
   const checked = form.schema.safeParse(value)
   const findings = [

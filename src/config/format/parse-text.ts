@@ -8,7 +8,9 @@ import type {Problem} from '../problem.js'
 import {configurationSchema, knownKeys} from './schema.js'
 import {settingsOf, type Folders} from './settings-of.js'
 
-/** Checks the text of a configuration file and reports all problems with their positions. An empty file is valid. */
+/**
+ * Parses and validates the text of a config file. An empty file is valid. Fails with all problems and their positions.
+ */
 export function parseText(text: string, folders: Folders): Result<FileSettings, Problem[]> {
   return parseChecked(text, folders.file, {
     schema: configurationSchema,

@@ -15,7 +15,7 @@ const words = z.union([text, z.array(text).check(z.minLength(1))])
 const size = titled('size', z.string().check(z.refine((value) => parseSize(value).isOk(), {message: 'size'})))
 const count = z.int().check(z.minimum(1))
 
-/** A host or user for OpenSSH; one that begins with a dash would be an option. */
+/** A host or user name for OpenSSH. It must not begin with a dash, which ssh would read as an option. */
 const sshName = z.string().check(z.regex(/^[^\s-][^\s]*$/, {message: 'sshName'}))
 const ssh = {
   user: optional(

@@ -2,12 +2,12 @@
 export interface Certificate {
   readonly key: string
   readonly cert: string
-  /** SHA-256, `AA:BB:…` */
+  /** SHA-256 fingerprint of the certificate, as `AA:BB:…`. */
   readonly fingerprint: string
 }
 
 export interface CertificateRequest {
-  /** `CN=pve1, O=Lab` */
+  /** Distinguished name of the subject, e.g. `CN=pve1, O=Lab`. */
   readonly subject: string
   /** Host names and IP addresses. */
   readonly hosts: readonly string[]
@@ -24,7 +24,7 @@ export async function selfSignedCertificate({days, hosts, now, subject}: Certifi
   await import('reflect-metadata')
   const x509 = await import('@peculiar/x509')
   const {webcrypto, X509Certificate} = await import('node:crypto')
-  // TypeScript does not know that this is the same type as in the DOM
+  // TypeScript does not know that Node's Web Crypto API has the same type as the DOM's.
   x509.cryptoProvider.set(webcrypto as never)
   const algorithm = {name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256'}
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])

@@ -1,6 +1,6 @@
 /** A command line without the leading `homelab`. */
 export interface CommandLine {
-  /** `proxmox vm start` */
+  /** The command's words, e.g. `proxmox vm start`. */
   readonly command: string
   /** Arguments and values of flags. */
   readonly words: readonly string[]
@@ -16,7 +16,7 @@ export interface CommandLine {
 export type NewGuestSettings = readonly (readonly [flag: string, value: string])[]
 
 export interface KnownCommand {
-  /** `proxmox:vm:start` */
+  /** The oclif command ID, e.g. `proxmox:vm:start`. */
   readonly id: string
   readonly aliases: readonly string[]
 }

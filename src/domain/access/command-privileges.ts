@@ -1,21 +1,21 @@
 import type {CommandLine} from './command-line.js'
 import {RECORDED_PRIVILEGES} from './recorded-privileges.js'
 
-/** Privileges on an ACL path and all below it. */
+/** Privileges on an ACL path and on every path below it. */
 export interface PathPrivileges {
-  /** `/vms` */
+  /** The ACL path, e.g. `/vms`. */
   readonly path: string
   readonly privileges: readonly string[]
 }
 
-/** A command with some of its options, and the privileges that this needs at least, e.g. `/vms VM.PowerMgmt`. */
+/** A command with some of its options, and the minimum privileges for that combination, e.g. `/vms VM.PowerMgmt`. */
 export interface RecordedUse {
   readonly command: string
   readonly options: readonly string[]
   readonly grants: readonly string[]
 }
 
-/** Takes the place of the privileges if a command could not be recorded. */
+/** Placeholder for the privileges of a command that could not be recorded. */
 export const UNKNOWN = '?'
 
 /** Proxmox VE 7 does not need some of these privileges, or needs others instead. */
@@ -24,7 +24,7 @@ const IN_RELEASE_7: ReadonlyMap<string, readonly string[]> = new Map([
   ['/nodes Sys.AccessNetwork', ['/ Sys.Audit', '/ Sys.Modify']],
 ])
 
-/** `proxmox vm create --start: /storage Datastore.AllocateSpace, /vms VM.Allocate` */
+/** Parses lines such as `proxmox vm create --start: /storage Datastore.AllocateSpace, /vms VM.Allocate`. */
 export function parseRecordedUses(text: string): readonly RecordedUse[] {
   return text
     .split('\n')

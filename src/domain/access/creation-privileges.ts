@@ -37,12 +37,13 @@ const NEW_GUEST: Readonly<Record<GuestType, readonly string[]>> = {
   lxc: ['Disk', 'Memory', 'Network', 'Options'].map((part) => `VM.Config.${part}`),
 }
 
-/** Settings that a clone request handles itself. All others need a further step. */
+/** Settings that the clone request applies itself. All other settings need a second request. */
 const PART_OF_CLONE = /^(?:template|linked|node|storage|vmid|count|pool|description|rm-on-failure)$/
 
 /**
- * The privileges to create one guest, e.g. `/vms VM.Allocate`. They depend on the source and on the values of settings, which the
- * recorded uses do not have. If a value is unknown, the result is enough for every value.
+ * Returns the privileges needed to create one guest, e.g. `/vms VM.Allocate`. They depend on the guest's source and on
+ * the values of its settings, which the recorded uses lack. If a value is unknown, the result covers every possible
+ * value.
  * @param release release of the server, e.g. `9.1`
  */
 export function creationGrants(type: GuestType, settings: NewGuestSettings, release: string): readonly string[] {
@@ -50,7 +51,7 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
     settings.some(([flag, text]) => name.test(flag) && (text === '' || value.test(text)))
   const isNew =
     type === 'qemu' ? has(/^(?:iso|image|empty)$/) : has(/^(?:oci|rootfs|privileged)$/) || has(/^template$/, /:/)
-  // The name of a container's template can mean a file or a guest.
+  // A container's template name can refer to a template file or to a guest.
   const mayBeNew = isNew || (type === 'lxc' && !has(/^linked$/))
   const onGuests = [
     'VM.Allocate',
@@ -59,7 +60,7 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
     ...(isNew ? [] : ['VM.Clone']),
     ...RULES[type].flatMap(([names, privileges]) => (has(names) ? privileges : [])),
   ]
-  // Most options need this privilege, and so does removing the mark of an unfinished guest after any further step.
+  // Most options need this privilege. So does removing the `unfinished` mark after a multi-step creation.
   if (settings.some(([flag]) => !PART_OF_CLONE.test(flag))) onGuests.push('VM.Config.Options')
   const grants = ['/sdn SDN.Use', '/storage Datastore.AllocateSpace', '/storage Datastore.Audit']
   // Choosing a node needs the load of all nodes.

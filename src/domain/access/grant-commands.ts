@@ -13,7 +13,7 @@ export interface Grantee {
 export const createRole = (name: string, privileges: readonly string[]): string =>
   `homelab proxmox role create ${shellWord(name)} --privileges ${privileges.join(',')}`
 
-/** `--user ann@pve` */
+/** Returns the flag that names the grantee, e.g. `--user ann@pve`. */
 export const grantFlag = ({id, kind}: Grantee): string => `--${kind} ${shellWord(id)}`
 
 export const grantRole = (path: string, role: string, grantee: Grantee): string =>
@@ -30,8 +30,9 @@ export function grantCommands(needed: readonly PathPrivileges[], role: string, g
 }
 
 /**
- * The command that adds a privilege on a path. A role there replaces the inherited ones, so it must have what they gave.
- * @param missing any of these privileges will do
+ * Returns the command that grants a missing privilege on a path. A role on that path replaces the inherited roles, so
+ * the new role must include their privileges.
+ * @param missing any one of these privileges is enough
  * @param held the privileges that the login has on the path
  */
 export function grantOf(
@@ -51,7 +52,7 @@ export function grantOf(
   return `${createRole(name, [...kept, privilege].toSorted())} && ${grantRole(path, name, grantee)}`
 }
 
-/** The privileges that have an effect below each top-level path. On other paths, all of them do. */
+/** The privileges that have an effect below each top-level ACL path. On unlisted paths, every privilege does. */
 const KINDS = dictionary<RegExp>({
   mapping: /^(Mapping|Permissions)\./,
   nodes: /^(Sys|Permissions)\./,

@@ -19,7 +19,7 @@ export function serviceIn(notes: string | undefined): string | undefined {
   return MARK.exec(notes ?? '')?.[2]
 }
 
-/** True if the autopilot made a backup, of whatever service. */
+/** True if the autopilot created the backup, for any service. */
 export function isByAutopilot(notes: string | undefined): boolean {
   return MARK.test(notes ?? '')
 }

@@ -6,7 +6,10 @@ import {naturalOrder} from '../text/natural-order.js'
 
 /** A backup of a guest on a storage. */
 export interface Backup {
-  /** `nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst`, `pbs:backup/ct/200/2026-01-02T03:04:05Z` */
+  /**
+   * Volume ID, e.g. `nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst` or
+   * `pbs:backup/ct/200/2026-01-02T03:04:05Z`.
+   */
   readonly volume: string
   readonly vmid?: number
   /** The current name of the guest. */
@@ -15,18 +18,18 @@ export interface Backup {
   /** ISO 8601 UTC. */
   readonly time: string
   readonly sizeBytes?: number
-  /** `vma.zst`, `tar.zst`, `pbs-vm`, … */
+  /** Archive format, e.g. `vma.zst`, `tar.zst` or `pbs-vm`. */
   readonly format?: string
   readonly protected: boolean
   readonly notes?: string
-  /** Made before a restore in place; can only be restored by its volume. */
+  /** True for the backup taken before an in-place restore. A safety copy can only be selected by its volume ID. */
   readonly safetyCopy?: true
   /** Backup servers only: the result of the last verification. */
   readonly verified?: boolean
   /** True if the backup is encrypted. Backup servers only. */
   readonly encrypted?: boolean
   readonly storage: string
-  /** The node, or one of the nodes of a shared storage. */
+  /** The node that has the backup. For a shared storage, any of its nodes. */
   readonly node: string
   readonly shared: boolean
 }
@@ -58,12 +61,12 @@ export function volumeOfArchive(storage: string, archive: string): string {
   return `${storage}:backup/${name}`
 }
 
-/** Newest first; equal times by volume, so that the order is always the same. */
+/** Sorts backups newest first. Ties are sorted by volume ID, so that the order is stable. */
 export function newestFirst(a: Backup, b: Backup): number {
   return naturalOrder(b.time, a.time) || naturalOrder(a.volume, b.volume)
 }
 
-/** `101@latest`, `web@oldest`, `web@2026-01-02` */
+/** A backup named by guest and time: `101@latest`, `web@oldest` or `web@2026-01-02`. */
 export interface BackupReference {
   readonly guest: string
   readonly which: string
@@ -71,6 +74,7 @@ export interface BackupReference {
 
 export type BackupAddress = BackupReference | {readonly volume: string}
 
+/** Parses a volume ID or a reference such as `web@latest`. Fails with `usage` for any other text. */
 export function parseBackupAddress(text: string): Result<BackupAddress, Failure> {
   if (parseBackupVolume(text) !== undefined) return ok({volume: text})
   const [, guest, which] = /^([^\s:/@]+)@(\S+)$/.exec(text) ?? []
@@ -86,7 +90,7 @@ function isMoment(which: string): boolean {
 }
 
 /**
- * Finds a backup by its time.
+ * Finds a backup by its time. Fails with `not-found` if no backup matches, and with `ambiguous-name` if several do.
  * @param backups all backups of the guest
  */
 export function pickBackup(backups: readonly Backup[], {guest, which}: BackupReference): Result<Backup, Failure> {
@@ -111,7 +115,10 @@ export function pickBackup(backups: readonly Backup[], {guest, which}: BackupRef
   })
 }
 
-/** @param copies safety copies of the guest */
+/**
+ * Returns the failure for a guest without regular backups.
+ * @param copies safety copies of the guest
+ */
 export function noBackup(guest: string, copies: readonly Backup[] = []): Failure {
   const [copy] = [...copies].sort(newestFirst)
   const hint =
@@ -128,14 +135,16 @@ function seeBackups(): string {
   return 'To list all backups: homelab proxmox backup list'
 }
 
-/** `VM 101`, `container 200`; the guest may be deleted. */
+/** Names the guest of a backup, e.g. `VM 101` or `container 200`. The guest may have been deleted. */
 export function ownerLabel({guest, type, vmid}: Pick<Backup, 'guest' | 'type' | 'vmid'>): string {
   if (vmid === undefined) return 'an unknown guest'
   const numbered = `${guestNoun(type)} ${vmid}`
   return guest === undefined ? numbered : `${guest} (${numbered})`
 }
 
-/** Escapes notes for vzdump (docs/proxmox/backups.md, "Starting a backup"); `usage` for an unknown variable. */
+/**
+ * Escapes notes for vzdump (docs/proxmox/backups.md, "Starting a backup"). Fails with `usage` for an unknown variable.
+ */
 export function notesTemplate(text: string): Result<string, Failure> {
   const line = text.replaceAll(/\\(?![n\\])/g, '\\\\').replaceAll(/\r?\n/g, '\\n')
   const unknown = [...line.matchAll(/\{\{([^{}]*)\}\}/g)].find(

@@ -14,8 +14,8 @@ export interface ExcludedDisk {
 }
 
 /**
- * When a VM was made, in ms since 1970; 0 if unknown, as for containers. An older backup is of a former guest: Proxmox VE gives
- * the VMID of a deleted guest to the next new one.
+ * Returns the creation time of a VM in ms since 1970, or 0 if it is unknown, as for containers. Older backups with the
+ * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs.
  */
 export function madeAt({meta}: Readonly<Record<string, unknown>>): number {
   return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
@@ -39,8 +39,8 @@ export function excludedDisks(type: GuestType, config: Readonly<Record<string, u
 }
 
 /**
- * Returns folders and disks of the node that a guest uses without having them as a disk, so that they are never backed up: shared
- * with a VM by virtiofs or arguments for QEMU, or mounted into a container by a line for LXC itself.
+ * Returns the node's folders and disks that a guest uses through virtiofs, raw QEMU arguments or `lxc.mount.entry`.
+ * They are not disks of the guest, so they are never backed up.
  */
 export function nodeFolders(config: Readonly<Record<string, unknown>>): string[] {
   const lines = Array.isArray(config['lxc']) ? (config['lxc'] as unknown[]) : []
@@ -58,9 +58,9 @@ export function nodeFolders(config: Readonly<Record<string, unknown>>): string[]
 }
 
 /**
- * Returns the devices of a VM that connect disks, which are never backed up.
- * @param controllers ids of the PCI devices of its node that do so: `0000:01:00.0`
- * @param mappings names for such devices in the cluster
+ * Returns the keys of a VM's passed-through storage controllers. Disks on these controllers are never backed up.
+ * @param controllers PCI addresses of the node's storage controllers, e.g. `0000:01:00.0`
+ * @param mappings the cluster's PCI mappings
  */
 export function diskControllers(
   config: Readonly<Record<string, unknown>>,
@@ -70,7 +70,7 @@ export function diskControllers(
   return Object.keys(config).filter((key) => {
     if (!/^hostpci\d+$/.test(key)) return false
     const parts = parsePropertyString(String(config[key]), {defaultKey: 'host'})
-    // Without a function, all functions of a device are meant.
+    // A PCI address without a function number means all functions of the device.
     const ids = parts.get('host')?.split(';') ?? mappings.find(({id}) => id === parts.get('mapping'))?.paths ?? []
     return ids.some((id) =>
       controllers.some((controller) => controller.replace(/^0000:/, '').startsWith(id.replace(/^0000:/, ''))),
@@ -78,7 +78,7 @@ export function diskControllers(
   })
 }
 
-/** Whether a backup counts: not if it is incomplete, damaged, or a safety copy. */
+/** True unless the backup is incomplete, damaged, or a safety copy. */
 export function isUsable({
   format,
   safetyCopy,
@@ -92,7 +92,10 @@ export function isUsable({
   )
 }
 
-/** @param complete all storages could be listed */
+/**
+ * Rates the backup coverage of a guest by the age of its newest backup.
+ * @param complete true if all storages could be listed
+ */
 export function coverageOf(
   ageSeconds: number | undefined,
   maxAgeSeconds: number | undefined,

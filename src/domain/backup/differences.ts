@@ -6,7 +6,7 @@ import {parsePropertyString} from '../text/property-string.js'
 import type {RestoreKind, RestorePlan} from './restore-plan.js'
 import {asSavedValues} from './root-settings.js'
 
-/** A setting that did not come back as it was saved. An absent value means that the setting is not set. */
+/** A setting whose restored value differs from the backup. An absent value means that the setting is not set. */
 export interface Difference {
   readonly key: string
   readonly saved?: string

@@ -2,17 +2,17 @@
 export interface GuestInLog {
   readonly state: 'done' | 'failed' | 'running'
   readonly error?: string
-  /** A path, or `ct/200/…` on a backup server. */
+  /** Path of the archive, or `ct/200/…` on a backup server. */
   readonly archive?: string
   /** The archive is complete, even if the task failed afterwards. */
   readonly complete: boolean
-  /** 0..1 */
+  /** Progress of the backup, from 0 to 1. */
   readonly fraction?: number
 }
 
 export interface BackupLog {
   readonly guests: ReadonlyMap<number, GuestInLog>
-  /** Waiting for another backup on the node. */
+  /** True while the task waits for another backup on the node. */
   readonly waiting: boolean
   /** The failure of the whole task. */
   readonly error?: string
@@ -62,7 +62,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
 function readDetail(entry: Entry, line: string): void {
   const archive = /^INFO: creating (?:vzdump|Proxmox Backup Server) archive '(.+)'$/.exec(line)?.[1]
   if (archive !== undefined) entry.archive = archive
-  // Logged once the archive has its final name.
+  // vzdump logs this line once the archive has its final name.
   if (/^INFO: archive file size: /.test(line)) entry.complete = true
   const percent = /^INFO:\s+(\d{1,3})%/.exec(line)?.[1]
   if (percent !== undefined) entry.fraction = Math.min(1, Number(percent) / 100)

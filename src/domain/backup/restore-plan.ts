@@ -34,17 +34,20 @@ export interface RestoreTarget {
   readonly name?: string
   readonly storage: StorageMap
   readonly keepNetwork: boolean
-  /** Mount directories of the node in a container again; root@pam only. */
+  /** Restore the container's bind mounts too. Only root@pam may do so. */
   readonly keepMounts: boolean
   /** Connect the NICs to this bridge. */
   readonly bridge?: string
-  /** New bridges for the NICs on some old ones. Their VLAN tags are kept. */
+  /** Maps old bridges to new ones. The NICs keep their VLAN tags. */
   readonly bridges?: ReadonlyMap<string, string>
   /** Allow the disks of a VM to go to different storages, by moving some of them after the restore. */
   readonly mayMoveDisks?: boolean
-  /** Returns the size in bytes for a container volume that had no size limit; 0 if the storage needs none either. */
+  /**
+   * Returns the size in bytes for a container volume that had no size limit, or 0 if the target storage needs no limit
+   * either.
+   */
   readonly unlimitedSize?: (storage: string) => number | undefined
-  /** Further options by the names of the API. */
+  /** Additional options, by their API names. */
   readonly options: Readonly<Record<string, string>>
 }
 
@@ -76,6 +79,11 @@ export interface RestorePlan {
   readonly warnings: readonly string[]
 }
 
+/**
+ * Plans the restore request and the steps that follow it. Fails with `usage` for an invalid option, with
+ * `not-supported` if the API cannot distribute a VM's disks as requested, and with `refused` if the size of a container
+ * volume is unknown.
+ */
 export function planRestore(
   type: GuestType,
   vmid: number,
@@ -111,10 +119,10 @@ export function planRestore(
     ...nics.value.parameters,
     ...(request.name !== undefined && {[type === 'qemu' ? 'name' : 'hostname']: request.name}),
     ...(copy && saved.values['onboot'] === '1' && {onboot: false}),
-    // For a container this option would replace the NICs of the request by those of the backup.
+    // For a container, this option would replace the NICs in the request with those in the backup.
     ...(copy && type === 'qemu' && {unique: true}),
     ...(request.kind === 'in-place' && {force: true}),
-    // The default depends on the release, and must not make a container privileged.
+    // Always sent: the default depends on the release, and could make the container privileged.
     ...(type === 'lxc' && {unprivileged: saved.values['unprivileged'] === '1'}),
     ...options,
   }
@@ -134,7 +142,10 @@ export function planRestore(
   })
 }
 
-/** `local-lvm`, or `nas:local-lvm` for disks that were on nas. */
+/**
+ * Parses `--storage`: `local-lvm` for all disks, or `nas:local-lvm` for disks that were on nas. Fails with `usage` for
+ * any other value.
+ */
 export function parseStorageMap(texts: readonly string[]): Result<StorageMap, Failure> {
   const from = new Map<string, string>()
   let all: string | undefined
@@ -273,7 +284,10 @@ function targetOf(storage: string, {all, from}: StorageMap): string {
   return from.get(storage) ?? all ?? storage
 }
 
-/** A copy gets new MAC addresses and disconnected NICs, so that two guests never use the same address. */
+/**
+ * Returns the NICs of the restored guest. A guest restored next to its original gets new MAC addresses and disconnected
+ * NICs, to avoid address conflicts.
+ */
 function nicsOf(
   type: GuestType,
   {values}: SavedConfig,
@@ -288,7 +302,7 @@ function nicsOf(
     const parts = new Map(parsePropertyString(values[key] ?? ''))
     const mapped = bridges?.get(parts.get('bridge') ?? '')
     if (isUnchanged) {
-      // Proxmox VE refuses an MTU above that of the bridge. Without its own, a NIC inherits it.
+      // Proxmox VE refuses an MTU above the bridge's. A NIC without an MTU inherits the bridge's.
       if (Number(parts.get('mtu')) > STANDARD_MTU) parts.delete('mtu')
       if (mapped !== undefined) parameters[key] = formatPropertyString(new Map([...parts, ['bridge', mapped]]))
       continue
@@ -315,7 +329,7 @@ function nicsOf(
   return ok({parameters, unplugged})
 }
 
-/** Hardware and addresses that only one of the two guests can use at a time. */
+/** Warns about hardware and addresses that the original and the restored guest cannot use at the same time. */
 function shared(type: GuestType, {values}: SavedConfig): string[] {
   const pattern =
     type === 'qemu' ? /^(?:hookscript|hostpci\d+|virtiofs\d+|parallel\d+)$/ : /^(?:hookscript|dev\d+|lxc\..*)$/

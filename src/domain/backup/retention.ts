@@ -13,24 +13,27 @@ export type Retention = {readonly [rule in KeepRule]?: number} & {readonly all?:
 export interface Retained {
   /** Seconds since 1970. */
   readonly time: number
-  /** The guest (`qemu/100`), which is counted separately; absent for a renamed backup, which is always kept. */
+  /**
+   * The guest (`qemu/100`). Retention rules apply to each guest separately. Absent for a renamed backup, which is
+   * always kept.
+   */
   readonly group?: string
   readonly protected?: boolean
 }
 
-/** As in `GET …/prunebackups`. */
+/** What happens to a backup, in the terms of `GET …/prunebackups`. */
 export type RetentionMark = 'keep' | 'protected' | 'remove' | 'renamed'
 
 export interface RetentionDecision<T> {
   readonly item: T
   readonly mark: RetentionMark
-  /** The rule that keeps it. */
+  /** The retention rule that keeps the backup. */
   readonly rule?: KeepRule
 }
 
 /**
- * Decides like Proxmox VE (docs/proxmox/backups.md, "Pruning"), separately for each guest.
- * @param timeZone that of the node; a repeated hour when clocks are set back is one period
+ * Decides which backups to keep for each guest, as Proxmox VE does (docs/proxmox/backups.md, "Pruning").
+ * @param timeZone the node's time zone. The hour that repeats when clocks are set back counts as one period
  */
 export function decideRetention<T extends Retained>(
   items: readonly T[],
@@ -111,7 +114,10 @@ function periodOf(rule: KeepRule, {shown, time}: {readonly shown: ZonedTime; rea
   }
 }
 
-/** Parses `keep-last=3,keep-daily=7`, the format of `prune-backups`. */
+/**
+ * Parses `keep-last=3,keep-daily=7`, the format of `prune-backups`. Fails with `usage` for an invalid rule, or for
+ * `keep-all` combined with other rules.
+ */
 export function parseRetention(text: string): Result<Retention, Failure> {
   const keep: {-readonly [K in keyof Retention]: Retention[K]} = {}
   for (const {key, value} of splitPropertyString(text)) {
@@ -126,6 +132,7 @@ export function parseRetention(text: string): Result<Retention, Failure> {
   return checkRetention(keep, text)
 }
 
+/** Fails with `usage` if `keep-all` is combined with other rules. */
 export function checkRetention(keep: Retention, text = formatRetention(keep)): Result<Retention, Failure> {
   return keep.all === true && !keepsAll({...keep, all: false})
     ? fail('usage', `keep-all cannot be combined with other rules`, {

@@ -64,7 +64,9 @@ export function virtualPorts(values: Values, unwanted: readonly string[]): Value
   return Object.fromEntries(ports.map((key) => [key, key.startsWith('usb') ? 'spice' : 'socket']))
 }
 
-/** Returns every setting that gives a guest access to its node. Whoever can change a backup can choose them. */
+/**
+ * Returns every setting that gives a guest access to its node. Anyone who can modify a backup controls these settings.
+ */
 export function nodeAccess(type: GuestType, values: Values): string[] {
   const pattern = /^(?:args|hookscript|features|(?:dev|parallel|virtiofs)\d+)$/
   const keys = Object.keys(values).filter((key) => pattern.test(key) || /^(?:file=)?\//.test(values[key] ?? ''))

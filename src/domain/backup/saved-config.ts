@@ -4,7 +4,7 @@ import {MASK} from '../guest-config/config.js'
 /** The configuration of a guest in a backup. */
 export interface SavedConfig {
   readonly values: Readonly<Record<string, string>>
-  /** The lines that begin with `#`. */
+  /** The guest's notes, which are stored as lines that begin with `#`. */
   readonly description?: string
 }
 

@@ -82,7 +82,7 @@ function known(row: Loose): ClusterResource {
 }
 
 export interface CephHealth {
-  /** `HEALTH_OK`, `HEALTH_WARN`, `HEALTH_ERR` */
+  /** Ceph's health status: `HEALTH_OK`, `HEALTH_WARN` or `HEALTH_ERR`. */
   readonly status: string
   readonly problems: readonly string[]
 }

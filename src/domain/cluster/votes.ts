@@ -14,7 +14,7 @@ export interface QuorumDevice {
 }
 
 /**
- * One vote to split a tie, or enough for a single remaining node to keep quorum.
+ * Returns the votes of a quorum device: one to break a tie, or enough for a single remaining node to keep quorum.
  * @param nodes number of nodes
  */
 export function deviceVotes(algorithm: string | undefined, nodes: number): number {

@@ -17,7 +17,10 @@ export interface CloneQuestion {
   readonly storage?: string
 }
 
-/** Why a guest cannot be cloned, judged by its configuration and the cluster's resources. Undefined if nothing prevents it. */
+/**
+ * Returns the reason why a guest cannot be cloned, based on its configuration and the cluster's resources. Undefined if
+ * nothing prevents it.
+ */
 export function cloneObstacle(question: CloneQuestion, resources: ClusterResources): Failure | undefined {
   return aboutManner(question) ?? aboutSource(question, resources) ?? aboutPlace(question, resources)
 }
@@ -100,7 +103,10 @@ function aboutSource({config, source}: CloneQuestion, {nodes}: ClusterResources)
       )
 }
 
-/** Proxmox VE clones to another node only if both nodes see the storage. A VM's disks must already be there, whatever `--storage` is. */
+/**
+ * Checks the target node and storage. Proxmox VE clones to another node only if both nodes can access the storage. A
+ * VM's disks must already be on shared storage, regardless of `--storage`.
+ */
 function aboutPlace(question: CloneQuestion, {nodes, storages}: ClusterResources): Failure | undefined {
   const {config, source, storage, target = source.node} = question
   const label = guestLabel(source)

@@ -23,7 +23,7 @@ export interface ContainerChanges {
 
 type Config = Readonly<Record<string, unknown>>
 
-/** Refuses options that a clone cannot change, because it inherits them from its template. */
+/** Fails with `usage` for options that a clone cannot change, because it inherits them from its template. */
 export function checkContainerClone({password, setup}: ContainerChanges): Result<void, Failure> {
   const {netless, privileged, rootDisk, sshKeys} = setup
   const wrong = (field: string, why: string): Result<never, Failure> =>
@@ -89,7 +89,7 @@ function firstNic(net: NetSpec, bridge: string | undefined, config: Config): Res
   if (net.size === 0 && (bridge === undefined || now === undefined)) return ok({})
   const before = now === undefined ? new Map([['name', freeName(interfaces(config))]]) : netOptions('lxc', String(now))
   const changed = new Map([...before, ['bridge', bridge ?? before.get('bridge') ?? bridgeOf(config)], ...net])
-  // Without a fixed address, the gateway has to go too.
+  // A gateway needs a static address, so it is removed together with the address.
   for (const [address, gateway] of [
     ['ip', 'gw'],
     ['ip6', 'gw6'],

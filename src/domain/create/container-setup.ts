@@ -6,14 +6,16 @@ import {isTimeZone} from '../time/zone.js'
 
 import type {GuestOptions} from '../guest-config/options.js'
 
-/** The requested container. Absent values: the defaults of a new container, or for a clone those of its template. */
+/**
+ * The requested container. Absent values default to those of a new container, or for a clone to those of its template.
+ */
 export interface ContainerSetup {
   /** Complete root file system, instead of size and storage. */
   readonly rootDisk?: DiskSpec
   readonly mounts: readonly DiskSpec[]
   /** Settings of the first NIC, without its bridge; may be empty. */
   readonly net: NetSpec
-  /** Complete NICs; then `net` is empty. */
+  /** Fully specified NICs. If there are any, `net` is empty. */
   readonly nets: readonly NetSpec[]
   /** Create no NIC, not even the default one. */
   readonly netless?: boolean
@@ -27,7 +29,7 @@ export interface ContainerSetup {
   readonly options: GuestOptions
 }
 
-/** Checks a value for `timezone`; `host` is the time zone of the node. */
+/** Checks a value for `timezone`; `host` is the time zone of the node. Fails with `usage` for an invalid time zone. */
 export function timeZoneValue(zone: string): Result<string, Failure> {
   if (zone === 'host' || isTimeZone(zone)) return ok(zone)
   return fail('usage', `invalid value for --timezone: "${zone}"`, {

@@ -25,7 +25,7 @@ export interface CreationLayers {
   readonly defaults: CreationDefaults
 }
 
-/** The values that apply on a node. Without a node: those of nodes without their own defaults. */
+/** Returns the creation values that apply on a node. Without a node, node-specific defaults are ignored. */
 export function creationOn(node: string | undefined, layers: CreationLayers): CreationDefaults {
   const {requested, defaults, machineClass = {}, nodeDefaults} = layers
   const own = node !== undefined && Object.hasOwn(nodeDefaults, node) ? nodeDefaults[node] : undefined

@@ -79,7 +79,7 @@ export function containerSettings(setup: ContainerSetup): Omit<RequestedSettings
   return {disks, nets, options: {...options, ...setup.options}}
 }
 
-/** Compares an existing guest with a request. Settings and devices that were not requested are no differences. */
+/** Compares an existing guest with a request. Settings and devices that were not requested are ignored. */
 export function settingDifferences(requested: RequestedSettings, guest: Guest, config: Config): SettingDifference[] {
   const {creation, disks = [], nets = [], node, options, vmid} = requested
   const {type} = guest
@@ -167,7 +167,7 @@ function isDisk(type: GuestType, {options, slot, source, storage}: DiskSpec, key
 /** The requested devices that are left over if each device of the guest can satisfy only one of them. */
 function unmatched<T>(specs: readonly T[], keys: readonly string[], fits: (spec: T, key: string) => boolean): T[] {
   const owners = new Map<string, T>()
-  // An earlier spec gives up its device if another device fits it as well.
+  // Bipartite matching: an earlier spec releases its device if another device also fits that spec.
   const assign = (spec: T, tried: Set<string>): boolean =>
     keys.some((key) => {
       if (tried.has(key) || !fits(spec, key)) return false

@@ -7,7 +7,7 @@ import type {CreationDefaults} from './defaults.js'
 
 const MIB = 2 ** 20
 
-/** Proxmox VE counts memory in whole MiB, at least 16. */
+/** Fails with `usage` unless the memory is a whole number of MiB and at least 16 MiB, as Proxmox VE requires. */
 export function checkMemory(bytes: number | undefined): Result<void, Failure> {
   if (bytes === undefined || (bytes >= 16 * MIB && bytes % MIB === 0)) return ok(undefined)
   return fail('usage', `invalid value for --memory: ${formatSize(bytes)}`, {
@@ -16,7 +16,7 @@ export function checkMemory(bytes: number | undefined): Result<void, Failure> {
   })
 }
 
-/** Bytes as MiB; a `usage` failure for a fraction of them. */
+/** Converts bytes to MiB. Fails with `usage` if the result is not a whole number. */
 export function wholeMib(bytes: number, field: string): Result<number, Failure> {
   if (bytes % MIB === 0) return ok(bytes / MIB)
   return fail('usage', `invalid value for --${field}: ${formatSize(bytes)}`, {

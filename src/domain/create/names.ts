@@ -24,8 +24,9 @@ export function nameWarnings(name: string, guests: readonly Guest[]): string[] {
 }
 
 /**
- * Numbers the names of new guests: `web` with a count of 3 becomes `web-1`, `web-2`, `web-3`. A single guest gets a number too,
- * so that scripts need no special case. A domain stays at the end: `web.lab` -> `web-1.lab`.
+ * Numbers the names of new guests: `web` with a count of 3 becomes `web-1`, `web-2`, `web-3`. A single guest gets a
+ * number too, so that scripts need no special case. A domain stays at the end: `web.lab` -> `web-1.lab`. Fails with
+ * `usage` if a resulting name is invalid.
  */
 export function numberedNames(base: string, count: number): Result<string[], Failure> {
   const [, host = '', domain = ''] = /^([^.]*)(.*)$/s.exec(base) ?? []
@@ -34,7 +35,7 @@ export function numberedNames(base: string, count: number): Result<string[], Fai
   )
 }
 
-/** Commands find guests by name, so new names must not exist yet, and must not look like a VMID. */
+/** Fails with `already-exists` if a new name is in use or looks like a VMID, because commands find guests by name. */
 export function checkNewNames(names: readonly string[], guests: readonly Guest[]): Result<void, Failure> {
   const holders = guests.filter((guest) => guest.name !== undefined && names.includes(guest.name))
   if (holders.length > 0) {

@@ -10,7 +10,7 @@ import type {Secret} from '../text/secret.js'
 const MIB = 2 ** 20
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
-/** Disk size of Proxmox VE's wizard. The API's default of 4 GiB is full after the first updates. */
+/** The default disk size in Proxmox VE's wizard. The API's default of 4 GiB fills up after the first updates. */
 export const DEFAULT_DISK_BYTES = 8 * 2 ** 30
 const DEFAULT_BRIDGE = 'vmbr0'
 
@@ -51,7 +51,7 @@ export function containerStorageNeeds({storage, ...disks}: Disks & {readonly sto
     }))
 }
 
-/** The NICs in the order net0, net1, …: the complete ones, or a single one that uses DHCP by default. */
+/** Returns the NICs in the order net0, net1, …: the fully specified NICs, or a single NIC that uses DHCP by default. */
 function netsOf({creation, setup}: Disks): NetSpec[] {
   const {net, nets, netless} = setup
   if (netless === true) return []

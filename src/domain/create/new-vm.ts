@@ -39,7 +39,7 @@ export interface NewVmInput {
   readonly cloudInit: GuestOptions
   /** Storage of volumes whose spec names none; empty if `needsStorage` is false. */
   readonly storage: string
-  /** The VM's SMBIOS UUID. It shows whether a VM of the same name is this one. */
+  /** The VM's SMBIOS UUID, which distinguishes the new VM from another VM with the same name. */
   readonly uuid: string
   /** True if the release supports the default CPU type. */
   readonly knowsCpu: boolean
@@ -193,7 +193,7 @@ function usualBoot(
   return keys.filter((key) => key !== undefined)
 }
 
-/** The defaults of a new VM, and what was requested. Cloud images expect a serial console. */
+/** Combines the requested options with the defaults of a new VM. Cloud images expect a serial console. */
 function withDefaults({hardware, knowsCpu, source}: NewVmInput): GuestOptions {
   const isImage = source.kind === 'image'
   const serial = hardware.serial ?? (isImage && flavourOf(hardware).nic === 'virtio')
@@ -208,7 +208,7 @@ function withDefaults({hardware, knowsCpu, source}: NewVmInput): GuestOptions {
   }
 }
 
-/** Refuses options that contradict each other, or do not fit a VM that is not a clone. */
+/** Fails with `usage` for disk options that contradict each other or `--image`. */
 export function checkNewVm(vm: StorageQuestion, requested: CreationDefaults): Result<void, Failure> {
   if (requested.diskBytes !== undefined && vm.source.kind !== 'image' && vm.hardware.disks.length > 0) {
     return fail('usage', 'cannot combine --disk-size with --disk', {

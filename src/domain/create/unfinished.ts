@@ -24,8 +24,9 @@ export function unfinishedClone(template: Guest, config: Config): Unfinished {
 }
 
 /**
- * The options that a clone still needs. Disks and NICs are added to the free slots, so they are calculated from the devices that
- * the clone inherited. Then those that an earlier attempt has added are left out, and no device is added twice.
+ * Returns the options that an unfinished clone still needs. Disks and NICs go to free slots, so their slots are
+ * calculated from the devices that the clone inherited. Devices that an earlier attempt added are then omitted, so none
+ * is added twice.
  * @param optionsFor calculates all options for an unchanged clone; its failure is returned
  */
 export function remainingOptions(
@@ -55,7 +56,10 @@ export function finishHint(guest: GuestOnNode): string {
   return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
-/** The `conflict` failure for a request that cannot finish a guest, because that was created from another source. */
+/**
+ * Returns the `conflict` failure for a request that cannot finish a guest, because the guest was created from another
+ * source.
+ */
 export function otherSource(guest: GuestOnNode, {template}: Unfinished): Failure {
   const source = template.length === 0 ? 'is not a clone' : `was cloned from ${template.at(-1)}`
   return failure('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node} from this source: it ${source}`, {

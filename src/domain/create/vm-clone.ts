@@ -24,7 +24,7 @@ export function wantsCloudInit(spec: CloudInitSpec, password: Secret | undefined
   return Object.keys(spec).length > 0 || password !== undefined
 }
 
-/** Refuses options that a clone cannot change, because it inherits them from its template. */
+/** Fails with `usage` for options that a clone cannot change, because it inherits them from its template. */
 export function checkClone({hardware}: CloneChanges): Result<void, Failure> {
   const wrong = (field: string, why: string): Result<never, Failure> =>
     fail('usage', `--${field} cannot be used for a clone: ${why}`, {

@@ -12,7 +12,7 @@ import type {GuestOptions} from '../guest-config/options.js'
 const MIB = 2 ** 20
 const GIB = 2 ** 30
 
-/** The requested hardware. Absent values: the defaults of a new VM, or for a clone those of its template. */
+/** The requested hardware. Absent values default to those of a new VM, or for a clone to those of its template. */
 export interface VmHardware {
   readonly firmware?: 'bios' | 'uefi'
   readonly secureBoot?: boolean
@@ -105,7 +105,7 @@ export const DEFAULT_SCSI_CONTROLLER = 'virtio-scsi-single'
 export const DEFAULT_MACHINE = 'q35'
 export const DEFAULT_CORES = 2
 
-/** Refuses options that contradict each other or are out of range. */
+/** Fails with `usage` for hardware options that contradict each other or are out of range. */
 export function checkHardware(hardware: VmHardware, {memoryBytes}: CreationDefaults): Result<void, Failure> {
   const {firmware, options, secureBoot} = hardware
   const balloonBytes = Number(options['balloon'] ?? 0) * MIB
@@ -126,7 +126,7 @@ export function checkHardware(hardware: VmHardware, {memoryBytes}: CreationDefau
     : ok(undefined)
 }
 
-/** Returns the value of `machine` for the API. */
+/** Returns the value of `machine` for the API. Fails with `usage` for an unknown machine type. */
 export function machineValue(machine: string): Result<string, Failure> {
   if (machine === 'i440fx') return ok('pc')
   if (/^(?:q35|pc|(?:pc-(?:q35|i440fx)|virt)-[\w.+]+|virt)(?:,.+)?$/.test(machine)) return ok(machine)
@@ -136,7 +136,7 @@ export function machineValue(machine: string): Result<string, Failure> {
   })
 }
 
-/** The minimum memory in MiB, or 0 for `off`. */
+/** Returns the minimum memory in MiB, or 0 for `off`. Fails with `usage` unless the size is a whole number of MiB. */
 export function balloonValue(text: string): Result<number, Failure> {
   if (/^(?:off|0)$/i.test(text)) return ok(0)
   return parseSize(text, {unit: 'MiB'})

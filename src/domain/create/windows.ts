@@ -13,7 +13,10 @@ export const WINDOWS_RELEASES: Partial<Readonly<Record<OsType, string>>> = {
 
 /** Words in the names that Microsoft gives its ISO images: `Win11_24H2_English_x64.iso`, `…_SERVER_EVAL_x64FRE_en-us.iso`. */
 const WINDOWS = /(?:^|[^a-z])win(?:dows)?(?![a-z])|x64fre/
-/** The version of a Windows client or server, or the build number at the start of the name. All other names are recent versions. */
+/**
+ * Patterns for older Windows versions, by version name or by the build number at the start of the file name. Any other
+ * name counts as a recent version.
+ */
 const OLDER: readonly (readonly [name: RegExp, osType: OsType])[] = [
   [/server\D{0,20}20(?:16|19)|^1\d{4}\.|win\D{0,9}10(?!\d)/, 'win10'],
   [/server\D{0,20}2012|^9[26]00\.|win\D{0,9}8(?!\d)/, 'win8'],

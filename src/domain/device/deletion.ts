@@ -56,8 +56,8 @@ export function builtUpon(base: string, volumes: readonly string[]): number[] {
 }
 
 /**
- * Why a guest must not be deleted; undefined if nothing prevents it. Includes the cases that Proxmox VE refuses, so that the
- * request is not even sent.
+ * Returns the reason why a guest must not be deleted, or undefined. Includes the cases that Proxmox VE would refuse, so
+ * that no request is sent for them.
  */
 export function refusalOf(facts: DeletionFacts, request: DeletionChecks): Failure | undefined {
   const {config, guest, linkedClones, replicationJobs, status} = facts

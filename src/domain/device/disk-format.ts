@@ -1,6 +1,6 @@
 /**
- * Storages that keep disks as files. By default their new disks are raw, but only qcow2 files support snapshots. Btrfs is missing
- * because its raw disks support them too.
+ * File-based storage types. Their new disks are raw by default, but only qcow2 files support snapshots. Btrfs is not
+ * listed, because its raw disks support snapshots too.
  */
 const FILE_STORAGES: ReadonlySet<string> = new Set(['cifs', 'dir', 'glusterfs', 'nfs'])
 /** Disks whose format can be chosen. A TPM state is always raw, and the server chooses the format of a cloud-init drive. */

@@ -28,7 +28,7 @@ export const NOT_REASSIGNED: Reasons = {
   rootfs: 'a container needs its root disk',
 }
 
-/** Refuses an operation that is not possible with this kind of disk. */
+/** Fails with `refused` if the operation is not possible for this kind of disk. */
 export function checkKind(guest: Guest, disk: GuestDisk, what: string, reasons: Reasons): Result<GuestDisk, Failure> {
   const why = reasons[disk.kind]
   return why === undefined
@@ -44,7 +44,10 @@ export interface NewSize {
   readonly bytes: number
 }
 
-/** Parses `+10GiB`, `40GiB` or `40`. A number without unit is GiB; Proxmox VE would read it as bytes. */
+/**
+ * Parses `+10GiB`, `40GiB` or `40`. A number without unit is GiB; Proxmox VE would read it as bytes. Fails with `usage`
+ * for an invalid size.
+ */
 export function parseNewSize(text: string): Result<NewSize, Failure> {
   const relative = text.startsWith('+')
   const rest = relative ? text.slice(1) : text
@@ -53,7 +56,10 @@ export function parseNewSize(text: string): Result<NewSize, Failure> {
     .mapErr((failed) => ({...failed, details: {field: 'size', value: text}}))
 }
 
-/** The new size of a disk in bytes. Refuses to shrink it, with a hint at what to do instead. */
+/**
+ * Returns the new size of a disk in bytes. Fails with `invalid-parameter` if the disk would shrink, and with `refused`
+ * if the size is relative and the current size is unknown.
+ */
 export function newSize(
   guest: Guest,
   disk: GuestDisk,

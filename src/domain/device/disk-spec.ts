@@ -89,8 +89,8 @@ const NOT_ON = dictionary<readonly string[]>({
 export const BUS_SLOTS = dictionary<number>({ide: 4, sata: 6, scsi: 31, virtio: 16})
 
 /**
- * Reads `STORAGE:SIZE`, `SIZE`, `STORAGE:VOLUME` or `STORAGE,import=VOLUME`, with options after commas. A size without unit is GiB, as Proxmox VE
- * reads it. `slot=scsi1` and `bus=virtio` choose the place of a VM's disk.
+ * Parses `STORAGE:SIZE`, `SIZE`, `STORAGE:VOLUME` or `STORAGE,import=VOLUME`, followed by comma-separated options. A
+ * size without a unit is GiB, as in Proxmox VE. `slot=scsi1` and `bus=virtio` choose where a VM's disk is attached.
  * @returns a `usage` failure that names the text, the option and the remedy
  */
 export function parseDiskSpec(text: string, type: GuestType): Result<DiskSpec, Failure> {
@@ -164,7 +164,7 @@ function checkSlot(
   return checkBus(bus, options, what)
 }
 
-/** Refuses options that a bus does not support, e.g. `ssd` on `virtio`. */
+/** Fails with `usage` for an option that the bus does not support, e.g. `ssd` on `virtio`. */
 export function checkBus(bus: string, options: ReadonlyMap<string, string>, what: string): Result<void, Failure> {
   const wrong = (NOT_ON[bus] ?? []).find((option) => options.has(option))
   return wrong === undefined

@@ -60,7 +60,7 @@ export function storageOf(volume: string): string | undefined {
   return /^([A-Za-z][\w.-]*):./.exec(volume)?.[1]
 }
 
-/** One line of a configuration: `scsi0: local-lvm:vm-100-disk-0,size=32G,ssd=1`. */
+/** Parses a disk line of a guest configuration, e.g. `scsi0: local-lvm:vm-100-disk-0,size=32G,ssd=1`. */
 export function readDisk(type: GuestType, key: string, value: string): DiskLine {
   const parts = parsePropertyString(value, {defaultKey: 'volume'})
   const volume = parts.get('volume') ?? parts.get('file') ?? ''
@@ -119,7 +119,9 @@ export function diskWithVolume(type: GuestType, settings: GuestSettings, volume:
 }
 
 /**
- * The slot for a new disk: the requested one if it is free, else the first free one on the bus. Containers use `mp0`, `mp1`, ….
+ * The slot for a new disk: the requested one if it is free, else the first free one on the bus. Containers use `mp0`,
+ * `mp1`, …. Fails with `usage` for an invalid slot, with `already-exists` if the slot is taken, and with `no-capacity`
+ * if the bus is full.
  * @param desired `scsi3`, or only a bus; for containers `mp3`
  */
 export function freeDiskSlot(guest: Guest, settings: GuestSettings, desired?: string): Result<string, Failure> {
@@ -190,7 +192,7 @@ function kindOf(type: GuestType, key: string, volume: string, parts: ReadonlyMap
   return parts.get('media') === 'cdrom' || volume === 'none' || volume === 'cdrom' ? 'cdrom' : 'disk'
 }
 
-/** The format of a volume in a file is its extension; all others are raw, or a container's subvolume. */
+/** Returns the format of a volume: the extension for a file, otherwise raw or a container's subvolume. */
 function formatInName(volume: string): string {
   const extension = /\.(iso|qcow2|raw|subvol|vmdk)$/.exec(volume)?.[1]
   return extension ?? (/[:/](?:base|sub)vol-\d+-/.test(volume) ? 'subvol' : 'raw')
@@ -223,8 +225,9 @@ export function proxmoxSize(bytes: number): string {
 }
 
 /**
- * The slot for a disk that is reassigned to another guest: the requested one, or one of the same kind. The EFI disk and the TPM
- * state have only one slot each, and unused disks stay unused unless a slot is requested.
+ * The slot for a disk that is reassigned to another guest: the requested one, or one of the same kind. The EFI disk and
+ * the TPM state have only one slot each, and unused disks stay unused unless a slot is requested. Fails with
+ * `already-exists` if the slot or mount path is taken, and otherwise like `freeDiskSlot`.
  */
 export function placeForReassigned(
   receiver: Guest,

@@ -22,7 +22,7 @@ export const NIC_MODELS = [
   'pcnet',
 ] as const
 
-/** A MAC address of a single NIC: with an odd first byte it would be a multicast address. */
+/** Matches a unicast MAC address. An odd first byte would make it a multicast address. */
 const MAC = {
   matches: /^[\dA-Fa-f][02468ACEace](?::[\dA-Fa-f]{2}){5}$/,
   hint: 'Use e.g. BC:24:11:00:00:01; the second digit must be even',
@@ -114,7 +114,7 @@ export function parseNetSpec(text: string, type: GuestType): Result<NetSpec, Fai
     : readOptions(parts, grammar, what).andThen((options) => checkGateways(options, what))
 }
 
-/** Refuses a gateway without a fixed address. */
+/** Fails with `usage` if a NIC has a gateway but no static address. */
 export function checkGateways(options: NetSpec, what: string): Result<NetSpec, Failure> {
   for (const [gateway, address] of [
     ['gw', 'ip'],

@@ -113,7 +113,7 @@ export function requireNic(guest: Guest, settings: GuestSettings, key: string): 
   })
 }
 
-/** The first free key, e.g. `net1`. */
+/** Returns the first free NIC key, e.g. `net1`. Fails with `no-capacity` if all are in use. */
 export function freeNic(guest: Guest, settings: GuestSettings): Result<string, Failure> {
   for (let index = 0; index < NICS; index++) if (!hasSetting(settings, `net${index}`)) return ok(`net${index}`)
   return fail('no-capacity', `${guestLabel(guest)} already has ${NICS} NICs, the maximum`, {
@@ -129,7 +129,9 @@ export function freeInterface(settings: GuestSettings): string {
   return `eth${index}`
 }
 
-/** Replaces some options of a NIC; undefined removes an option. All others are kept, above all the MAC address. */
+/**
+ * Replaces some options of a NIC; undefined removes an option. All other options are kept, including the MAC address.
+ */
 export function withNetOptions(
   options: NetSpec,
   changes: Readonly<Record<string, string | undefined>>,

@@ -5,11 +5,15 @@ import {netValue, type NetSpec} from './net-spec.js'
 
 /** Maximum number of NICs of a VM. */
 const NICS = 32
-/** Slots for CD-ROM drives. The first is that of Proxmox VE's wizard, the others are free in most VMs: IDE has two usable slots on q35. */
+/**
+ * Slots for CD-ROM drives. Proxmox VE's wizard uses the first one, and the others are free in most VMs. On q35, only
+ * two IDE slots are usable.
+ */
 const CDROM_SLOTS = ['ide2', 'ide0', 'sata5', 'sata4', 'scsi30', 'scsi29']
 
 /**
- * Assigns a slot to each disk: the requested one, or the next free one of its bus.
+ * Assigns a slot to each disk: the requested one, or the next free one of its bus. Fails with `usage` if a slot is
+ * requested twice, a bus is full, or a bus does not support an option.
  * @param taken keys that the VM already has
  * @param storage for new volumes whose spec names none
  * @returns key and value of each disk, in their order
@@ -45,7 +49,10 @@ export function placeDisks(
   )
 }
 
-/** Assigns a key to each NIC: its `slot`, or the next free `netN`. `bridge` and `model` are the defaults. */
+/**
+ * Assigns a key to each NIC: its `slot`, or the next free `netN`. `bridge` and `model` are the defaults. Fails with
+ * `usage` if there are too many NICs.
+ */
 export function placeNets(
   nets: readonly NetSpec[],
   taken: ReadonlySet<string>,
@@ -62,7 +69,7 @@ export function placeNets(
   )
 }
 
-/** A free slot for a CD-ROM or cloud-init drive. */
+/** Returns a free slot for a CD-ROM or cloud-init drive. Fails with `usage` if there is none. */
 export function cdromSlot(taken: ReadonlySet<string>): Result<string, Failure> {
   const free = CDROM_SLOTS.find((slot) => !taken.has(slot))
   return free === undefined
@@ -71,7 +78,7 @@ export function cdromSlot(taken: ReadonlySet<string>): Result<string, Failure> {
 }
 
 /**
- * The value of `boot`, e.g. `order=scsi0;ide2`.
+ * The value of `boot`, e.g. `order=scsi0;ide2`. Fails with `usage` if the VM lacks one of the devices.
  * @param desired keys of devices, in boot order
  * @param keys keys of all devices of the VM
  */

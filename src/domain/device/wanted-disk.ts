@@ -21,7 +21,10 @@ export interface RequestedDisk {
   readonly workingStorage?: string
 }
 
-/** Parses the requested disk; `unused0` is replaced by its volume. */
+/**
+ * Parses the requested disk; `unused0` is replaced by its volume. Fails with `not-found` if the guest has no such
+ * unused disk, and with `usage` for an invalid disk or mount path.
+ */
 export function readRequestedDisk(
   guest: Guest,
   settings: GuestSettings,
@@ -32,7 +35,7 @@ export function readRequestedDisk(
   if (unused !== undefined && diskAt(guest.type, settings, unused) === undefined) {
     const keys = disksOf(guest.type, settings).flatMap((disk) => (disk.unused ? disk.key : []))
     return fail('not-found', `${guestLabel(guest)} has no "${unused}"`, {
-      hint: `Unused are: ${keys.join(', ') || 'none'}`,
+      hint: `Unused disks: ${keys.join(', ') || 'none'}`,
       details: {disk: unused, disks: keys},
     })
   }

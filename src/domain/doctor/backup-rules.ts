@@ -10,7 +10,7 @@ import {formatDuration} from '../time/duration.js'
 import {proxmox, type Diagnosis} from './finding.js'
 import type {ListedVolume, StorageOnNode} from './storage-rules.js'
 
-/** A guest that is backed up weekly is fine. */
+/** Maximum age of the newest backup. A weekly backup stays within it. */
 const MAX_DAYS = 8
 const DAY_MS = 24 * 60 * 60 * 1000
 
@@ -19,7 +19,7 @@ export interface BackupFacts {
   readonly guests: readonly Guest[]
   /** Names of the nodes to check. */
   readonly nodes: ReadonlySet<string>
-  /** Must list only backups that are verified to belong to the guest with their VMID. */
+  /** Must list only backups that are verified to belong to the current guest with that VMID. */
   readonly storages: readonly StorageOnNode[]
   /** VMIDs whose backups could not be verified. It is unknown whether these guests have one. */
   readonly unverified?: ReadonlySet<number>
@@ -29,7 +29,10 @@ export interface BackupFacts {
   isCovered?(guest: Guest): boolean
 }
 
-/** Guests without a backup, with an old one only, and without a job; templates need none, and what the autopilot backs up needs no job. */
+/**
+ * Reports guests that have no backup, only an old backup, or no backup job. Templates need no backup, and guests that
+ * the autopilot backs up need no job.
+ */
 export function backupFindings({guests: all, jobs, nodes, nowMs, storages, ...facts}: BackupFacts): Diagnosis[] {
   const guests = all.filter(({template}) => !template)
   const places = storages.filter(({content}) => content.includes('backup'))

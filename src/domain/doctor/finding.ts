@@ -1,7 +1,7 @@
 import type {Failure, FailureKind} from '../failure.js'
 import {shellLine, shellWord} from '../text/shell-words.js'
 
-/** `error`: does not work now. `warning`: will fail, or loses data if something else fails. `info`: worth tidying up. */
+/** `error`: broken now. `warning`: will fail, or loses data if something else fails. `info`: worth cleaning up. */
 export const SEVERITIES = ['error', 'warning', 'info'] as const
 export type Severity = (typeof SEVERITIES)[number]
 
@@ -12,9 +12,9 @@ export interface Diagnosis {
   readonly subject: string
   readonly message: string
   readonly evidence?: string
-  /** A command that works in any shell on this computer. */
+  /** A command that works in any shell on this machine. */
   readonly fix?: string
-  /** Something could not be checked, so there may be problems that are not reported. */
+  /** True if a check could not run, so some problems may be unreported. */
   readonly unchecked?: true
 }
 

@@ -7,9 +7,9 @@ import type {OnNode} from './node-rules.js'
 const HOUR_MS = 3_600_000
 const HALF_YEAR_MS = 183 * 24 * HOUR_MS
 const WORN = 0.9
-/** Below this, wear is too small to tell how fast it grows. */
+/** Minimum disk wear for estimating the remaining lifetime. Smaller values are too imprecise. */
 const LEAST_WEAR = 0.1
-/** Temperatures in degrees that shorten the life of a disk. */
+/** Temperatures in degrees Celsius that shorten the life of a disk. */
 const HOT = {hdd: 55, other: 70}
 
 /** Disks that fail, are almost worn out, or are too hot. */
@@ -18,7 +18,7 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
     const evidence = [disk.vendor, disk.model, disk.serial].filter(Boolean).join(' ') || device
     const subject = `${device} on ${node}`
     const about = {subject, fix: proxmox('node', 'disk', 'list', node)}
-    // Wear grows with the hours that a disk is on.
+    // Assumes that wear grows in proportion to the power-on hours.
     const leftMs =
       wearFraction < LEAST_WEAR ? Infinity : ((hours ?? Infinity) * HOUR_MS * (1 - wearFraction)) / wearFraction
     const end = new Date(nowMs + leftMs)

@@ -24,7 +24,10 @@ export interface NodeServices {
   readonly services: readonly NodeService[]
 }
 
-/** Returns the command to type on this computer that runs a line on a node; without a node on the server that answers. */
+/**
+ * Returns the local command that runs a shell line on a node. Without a node, it runs on the server that answers API
+ * requests.
+ */
 export type OnNode = (line: string, node?: string) => string
 
 /** Nodes that are offline, and nodes that are online, but do not answer. */
@@ -57,7 +60,7 @@ export function nodeFindings(
   })
 }
 
-/** Whether the cluster has quorum, and what would end it. */
+/** Reports a cluster that has no quorum, or would lose quorum if one node failed. */
 export function quorumFindings(
   {cluster, members}: ClusterStatus,
   votes: ReadonlyMap<string, number>,
@@ -95,7 +98,7 @@ export function quorumFindings(
   return found
 }
 
-/** Nodes whose clock differs from most others, or all nodes if they differ from this computer. */
+/** Nodes whose clock differs from most others, or all nodes if they differ from this machine. */
 export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
   const clocks = times.flatMap(({clockOffsetSeconds: offset, node}) => (offset === undefined ? [] : [{node, offset}]))
   const agreeing = (offset: number) =>
@@ -121,19 +124,19 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
         {
           severity: 'warning',
           subject: right.node,
-          message: `clock is ${apart(right.offset)} this computer`,
+          message: `clock is ${apart(right.offset)} this machine`,
           evidence,
           fix: restartOfChrony(right.node),
         },
       ]
-    : [{severity: 'warning', subject: 'this computer', message: `clock is ${apart(-right.offset)} the nodes`, evidence}]
+    : [{severity: 'warning', subject: 'this machine', message: `clock is ${apart(-right.offset)} the nodes`, evidence}]
 }
 
 function apart(seconds: number): string {
   return `${formatDuration(Math.abs(seconds))} ${seconds > 0 ? 'ahead of' : 'behind'}`
 }
 
-/** Chrony sets a clock at once when it starts, later only little by little. */
+/** Returns the command that restarts chrony. Chrony steps the clock at startup, but only slews it afterwards. */
 function restartOfChrony(node: string): string {
   return proxmox('api', 'post', `/nodes/${node}/services/chrony/restart`, '--wait')
 }

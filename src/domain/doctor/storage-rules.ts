@@ -24,7 +24,10 @@ export interface StorageOnNode extends NodeStorage {
   readonly volumes?: readonly ListedVolume[]
 }
 
-/** Storages that a node cannot use, or not list in time. @param storages enabled ones, on nodes that answer */
+/**
+ * Reports storages that a node cannot use, or could not list before the timeout.
+ * @param storages the enabled storages on nodes that respond
+ */
 export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
   const names = [...new Set(storages.map(({storage}) => storage))].sort(naturalOrder)
   return names.flatMap((name) => {

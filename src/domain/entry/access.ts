@@ -154,7 +154,7 @@ export const POOL: EntryKind = {
   about: 'A resource pool groups guests and storages, so that you can grant permissions on all of them at once.',
   topic: 'pool',
   path: '/pools',
-  // Only a parameter can name a pool within another one.
+  // A nested pool can only be named in a parameter, not in the path.
   entryPath: (id) => (id.includes('/') ? '/pools' : '/pools/{poolid}'),
   id: 'poolid',
   example: 'lab',

@@ -34,7 +34,7 @@ export function withoutHostBits(cidr: string): string {
   return `${hostname.slice(1, -1)}/${prefix}`
 }
 
-/** An address as it is stored: a single one has no prefix length. */
+/** Returns an address as Proxmox VE stores it: a single host has no prefix length. */
 export function storedAddress(cidr: string): string {
   return cidr.replace(cidr.includes(':') ? /\/128$/ : /\/32$/, '')
 }

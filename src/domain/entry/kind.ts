@@ -106,7 +106,7 @@ export type Values = Readonly<Record<string, unknown>>
 /** Parameters of a request; a parameter with several values is an array. */
 export type Parameters = Readonly<Record<string, string | readonly string[]>>
 
-/** `maxRestart` -> `max-restart` */
+/** Converts a field name to a flag name: `maxRestart` -> `max-restart`. */
 export const flagOf = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 
 /** Converts an entry from the API. */

@@ -2,7 +2,7 @@ import type {EntryKind, Parameters, Place} from './kind.js'
 
 /** Options of a rule that have no effect on traffic. */
 const HARMLESS: ReadonlySet<string> = new Set(['comment', 'log'])
-/** Objects that rules refer to. A new one is not used by any rule yet. */
+/** Paths of the objects that firewall rules refer to. Creating one is harmless, because no rule uses it yet. */
 const REFERRED: ReadonlySet<string> = new Set(['/aliases', '/ipset', '/cluster/firewall/groups'])
 
 /**
@@ -23,14 +23,14 @@ export function canLockOut(
   if (!isOn || (action === 'create' && REFERRED.has(path))) return false
   if (isNumbered !== true) return true
   if (action === 'change') return Object.keys(parameters).some((key) => !HARMLESS.has(key))
-  // A new rule can block packets, and a deleted one have let them through. Those of a security group do either.
+  // A new rule may block packets, and a deleted rule may have allowed them. A security group can do either.
   const harmless = action === 'create' ? ['ACCEPT'] : ['DROP', 'REJECT']
   return parameters['enable'] !== '0' && !harmless.includes(String(parameters['action']))
 }
 
 function optionsLockOut(ofNode: boolean, parameters: Parameters, isOn: boolean): boolean {
   const emptied = new Set([parameters['delete'] ?? []].flat().flatMap((names) => names.split(',')))
-  // The firewall of a node is on by default, that of the cluster is not.
+  // A node's firewall is on by default; the cluster's firewall is off by default.
   if (ofNode) return isOn && (parameters['enable'] === '1' || emptied.has('enable'))
   if (!isOn) return parameters['enable'] === '1'
   return ['policy_in', 'policy_out'].some(

@@ -3,12 +3,12 @@ import {fail, type Failure} from '../failure.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {closest} from '../text/suggest.js'
 
-/** A container template, by its file: `debian-12-standard_12.7-1_amd64.tar.zst`. */
+/** A container template, parsed from its file name, e.g. `debian-12-standard_12.7-1_amd64.tar.zst`. */
 export interface ApplianceName {
   readonly file: string
-  /** `debian-12-standard` */
+  /** Package name, e.g. `debian-12-standard`. */
   readonly package: string
-  /** `12.7-1`; may be empty. */
+  /** Package version, e.g. `12.7-1`. May be empty. */
   readonly version: string
 }
 
@@ -18,7 +18,8 @@ export function applianceName(file: string): ApplianceName {
 }
 
 /**
- * Finds a template by its file, its package (`debian-12-standard`), or the start of the package (`debian-12`).
+ * Finds a template by its file, its package (`debian-12-standard`), or the start of the package (`debian-12`). Fails
+ * with `not-found` if nothing matches, and with `ambiguous-name` if several packages match.
  * @returns all files of the newest version of the package
  */
 export function appliancesCalled<A extends {readonly file: string}>(

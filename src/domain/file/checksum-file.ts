@@ -10,6 +10,7 @@ interface Line {
 
 /**
  * Finds the checksum of a file in a list: `DIGEST  NAME`, `DIGEST *NAME`, `SHA256 (NAME) = DIGEST`, or a single digest.
+ * Fails with `usage` if the list has no valid checksum for the file.
  * @param names possible names of the file, the most likely first
  * @param where source of the list, for messages
  * @param ofOne true if the list belongs to this file alone, so that a single line counts under any name

@@ -2,10 +2,11 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import type {FileContent} from './file.js'
 
-/** How Proxmox VE unpacks what it downloads; ISO images only. */
+/** Compression formats that Proxmox VE can unpack after a download. Applies to ISO images only. */
 export const COMPRESSIONS = ['gz', 'lzo', 'zst', 'bz2'] as const
 export type Compression = (typeof COMPRESSIONS)[number]
 
+/** Parses a download URL. Fails with `usage` if the URL is invalid or contains a password. */
 export function readDownloadUrl(text: string): Result<URL, Failure> {
   const bad = (why: string, hint: string): Result<never, Failure> => fail('usage', why, {hint, details: {field: 'url'}})
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text))

@@ -5,9 +5,9 @@ import {fail, type Failure} from '../failure.js'
 export type FileContent = 'import' | 'iso' | 'vztmpl'
 
 export interface VolumeFile {
-  /** `local:iso/debian-12.iso` */
+  /** Volume ID, e.g. `local:iso/debian-12.iso`. */
   readonly volume: string
-  /** `debian-12.iso` */
+  /** File name, e.g. `debian-12.iso`. */
   readonly name: string
   readonly storage: string
   readonly shared: boolean
@@ -61,7 +61,7 @@ export function normalFileName(name: string): string {
   return name.replace(/^.*[/\\]/, '').replaceAll(/[^\w.-]/gu, '_')
 }
 
-/** The name of a file on a storage; `usage` if the server would refuse it. */
+/** Returns the name that a file gets on a storage. Fails with `usage` if the server would refuse the name. */
 export function storedName(content: FileContent, name: string): Result<string, Failure> {
   const {extensions, pattern, plural} = FILE_KINDS[content]
   const stored = normalFileName(name)
@@ -102,7 +102,7 @@ export function filesCalled(files: readonly VolumeFile[], desired: string): Volu
   return files.filter(({name, volume}) => name === desired || volume === desired)
 }
 
-/** `local:iso/a.iso on pve1`, `nas:iso/a.iso` */
+/** Names a file in messages: `local:iso/a.iso on pve1`, or `nas:iso/a.iso` on a shared storage. */
 export function fileLabel({nodes, shared, volume}: Pick<VolumeFile, 'nodes' | 'shared' | 'volume'>): string {
   return shared ? volume : `${volume} on ${nodes.join(', ')}`
 }

@@ -23,12 +23,12 @@ export interface Checksum {
 export type ImageRef =
   | {readonly kind: 'volume'; readonly volume: string}
   | {readonly kind: 'url'; readonly url: string; readonly file: string; readonly checksum?: Checksum}
-  /** A file of the node; only root@pam may name one. */
+  /** A file path on the node. Only root@pam may use one. */
   | {readonly kind: 'path'; readonly path: string}
 
 type UrlRef = Extract<ImageRef, {kind: 'url'}>
 
-/** `sha256:9f86d0…`, or only the digest. */
+/** Parses `sha256:9f86d0…`, or a bare digest. Fails with `usage` for an invalid checksum. */
 export function parseChecksum(text: string): Result<Checksum, Failure> {
   const [, named, value = ''] = /^(?:([a-z]+\d*)[:=])?([\da-f]+)$/i.exec(text.trim()) ?? []
   const algorithm =
@@ -48,8 +48,9 @@ export function parseChecksum(text: string): Result<Checksum, Failure> {
 }
 
 /**
- * Parses `local:import/debian-12.qcow2`, `https://…/debian-12.qcow2` or `/root/debian-12.qcow2`. The name of a file with a checksum contains it: so an
- * existing file with that name was already checked.
+ * Parses `local:import/debian-12.qcow2`, `https://…/debian-12.qcow2` or `/root/debian-12.qcow2`. A download's file name
+ * includes its checksum, so an existing file with that name has already been verified. Fails with `usage` for an
+ * invalid source, an OVA file, or a checksum without a download.
  */
 export function parseImage(text: string, checksum: Checksum | undefined): Result<ImageRef, Failure> {
   if (/^[^?#]*\.ova(?:[?#]|$)/i.test(text)) {
@@ -106,6 +107,7 @@ export function parseOvaUrl(text: string, checksum: Checksum | undefined): Resul
 }
 
 /**
+ * Parses the URL of an image to download.
  * @param field the flag or argument, for messages
  * @param formats the format of each accepted extension
  */

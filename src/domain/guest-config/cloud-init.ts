@@ -69,16 +69,16 @@ export function cloudInitValues(
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\uFEFF\uFFFE\uFFFF]/gu
 
 /**
- * Encodes keys for `sshkeys`: percent-encoded, with %20 for a blank (docs/proxmox/guests.md, "Cloud-init"). Proxmox VE copies
- * each line without quotes into the guest's user-data, which is YAML. There, a colon at the end of a word and a # at its start
- * have a meaning. They are removed from comments, but the options before a key cannot do without them.
+ * Encodes keys for `sshkeys`: percent-encoded, with %20 for a space (docs/proxmox/guests.md, "Cloud-init"). Proxmox VE
+ * copies each line unquoted into the guest's YAML user-data, where `: ` and ` #` have a special meaning. These are
+ * removed from key comments. Fails with `usage` if they occur in a key's options, which cannot be changed safely.
  */
 export function encodeSshKeys(keys: readonly string[]): Result<string, Failure> {
   const lines = keys.map((key): Result<string, Failure> => {
     // The data of every key starts with the length of its type's name.
     const [, meaning = key, comment = ''] = /^(.*?\sAAAA[\d+/=A-Za-z]+)(.*)$/s.exec(key.trim()) ?? []
     if (/:\s|\s#/.test(meaning)) {
-      return fail('usage', 'the options of an SSH key hold ": " or " #", which would break the cloud-init data', {
+      return fail('usage', 'the options of an SSH key contain ": " or " #", which would break the cloud-init data', {
         hint: 'Leave out the options before this key',
         details: {field: 'sshkeys'},
       })
@@ -124,7 +124,7 @@ function searchValue(domain: string | undefined): Values {
   if (domain === undefined) return ok({})
   return /^[\da-z](?:[\d.a-z-]*[\da-z])?(?:[ ,][\da-z](?:[\d.a-z-]*[\da-z])?)*$/i.test(domain)
     ? ok({searchdomain: domain.replaceAll(',', ' ')})
-    : err(wrong('--search', domain, 'Give a domain: lab.example'))
+    : err(wrong('--search', domain, 'Use a domain name, e.g. lab.example'))
 }
 
 function customValue(custom: readonly string[] | undefined, before: CloudInitBefore): Values {

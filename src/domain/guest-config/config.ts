@@ -174,7 +174,7 @@ function marked(mark: string, key: string, value: ConfigValue | undefined): stri
     : [`${mark} ${key}:`, ...lines.map((line) => `${mark}   ${line}`)]
 }
 
-/** A value as in the configuration file: 1 and 0 for flags. */
+/** Formats a value as the configuration file stores it: 1 and 0 for flags. */
 export function plainValue(value: ConfigValue): string {
   return typeof value === 'boolean' ? String(Number(value)) : String(value)
 }

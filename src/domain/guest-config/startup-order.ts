@@ -38,7 +38,7 @@ export function parseStartup(value: unknown): Startup {
   }
 }
 
-/** Normalizes `startup` for Proxmox VE: `2,up=30` becomes `order=2,up=30`. */
+/** Normalizes `startup` for Proxmox VE: `2,up=30` becomes `order=2,up=30`. Fails with `usage` for an invalid value. */
 export function startupValue(text: string): Result<string, Failure> {
   const value = /^\d+(?:,|$)/.test(text) ? `order=${text}` : text
   return /^(?:order|up|down)=\d+(?:,(?:order|up|down)=\d+)*$/.test(value)

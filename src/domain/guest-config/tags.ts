@@ -19,7 +19,7 @@ export function readTags(words: readonly string[]): Result<string[], Failure> {
   if (bad === undefined && tags.length > 0) return ok(tags)
   return err(
     bad === undefined
-      ? failure('usage', 'no tag named', {hint: 'Add one or more, e.g. prod or prod,backup'})
+      ? failure('usage', 'no tag given', {hint: 'Add one or more, e.g. prod or prod,backup'})
       : failure('usage', `invalid tag "${bad}"`, {
           hint: 'Use letters, digits, _, -, + and .; start with a letter, a digit or _',
           details: {field: 'tag', value: bad},

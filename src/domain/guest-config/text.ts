@@ -53,7 +53,7 @@ export function parseConfigText(text: string): Result<Readonly<Record<string, st
     const [, key, value] = LINE.exec(line) ?? []
     if (key === undefined)
       return err(wrongLine(index, 'is not "key: value"', 'Indent the lines of a long value by two spaces'))
-    if (values.has(key)) return err(wrongLine(index, `has ${key} a second time`, 'Leave one of them out'))
+    if (values.has(key)) return err(wrongLine(index, `repeats the key ${key}`, 'Leave one of them out'))
     block = value === undefined || value.trim() === '' ? [] : undefined
     values.set(key, block ?? [value?.trimEnd() ?? ''])
   }

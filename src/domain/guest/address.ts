@@ -23,7 +23,7 @@ export interface ConfiguredCard {
   readonly mac?: string
   /** Containers only: the interface's name inside. */
   readonly interface?: string
-  /** Static addresses, `192.0.2.5/24`; neither `dhcp` nor `auto`. */
+  /** Static addresses such as `192.0.2.5/24`, without `dhcp` and `auto`. */
   readonly addresses: readonly string[]
 }
 

@@ -11,9 +11,8 @@ export interface GuestChoice {
 }
 
 /**
- * Refuses guests that are chosen in more than one way, because it would be unclear whether all of them or only the common ones
- * are meant.
- * @returns `usage` for more than one way; the command itself decides what to do if no guest was chosen
+ * Fails with `usage` if guests are selected in more than one way, because it would be unclear whether the union or the
+ * intersection is meant. The command decides what to do if no guest is selected.
  */
 export function chosenOneWay<Choice extends GuestChoice>(choice: Choice): Result<Choice, Failure> {
   const {all, names, selectors} = choice
@@ -34,7 +33,10 @@ export function chosenOneWay<Choice extends GuestChoice>(choice: Choice): Result
 export const SELECTOR_KEYS = ['name', 'vmid', 'type', 'tag', 'pool', 'node', 'status', 'template'] as const
 type SelectorKey = (typeof SELECTOR_KEYS)[number]
 
-/** `-l tag=dev,status=running -l name~^db`: terms joined by comma must all hold, one of several selectors must hold. */
+/**
+ * A parsed `-l tag=dev,status=running -l name~^db`. Comma-separated terms must all match (AND); one of several
+ * selectors must match (OR).
+ */
 export type Selector = (guest: Guest) => boolean
 
 const TYPE_WORDS = dictionary<string>({vm: 'qemu', ct: 'lxc', container: 'lxc'})
@@ -65,7 +67,10 @@ function refuse(term: string, why: string, hint = GRAMMAR): Result<never, Failur
   })
 }
 
-/** Names come from other users, so their length is limited for regular expressions. No valid name, tag or node is longer. */
+/**
+ * Maximum length of a text that is matched against a regular expression, because other users control guest names. No
+ * valid name, tag or node is longer.
+ */
 const MAX_MATCHED = 256
 
 /**
@@ -82,7 +87,7 @@ function repeatsRepetition(pattern: string): boolean {
     if (part === '(') groups.push(false)
     else if (part === ')') {
       closed = groups.pop() === true
-      // The enclosing group contains everything that this group contains.
+      // A repetition or alternative in this group also counts for the enclosing group.
       if (closed && groups.length > 0) groups[groups.length - 1] = true
     } else if ((repeats || part === '|') && groups.length > 0) groups[groups.length - 1] = true
   }
@@ -103,7 +108,10 @@ function parseTerm(term: string): Result<Selector, Failure> {
     )().match(
       (pattern) =>
         repeatsRepetition(desired)
-          ? refuse(term, 'a repeated group may not hold a repetition or a choice: it could take for ever')
+          ? refuse(
+              term,
+              'a repeated group must not contain a repetition or an alternative, because matching could hang',
+            )
           : ok((guest: Guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MAX_MATCHED)))),
       () => refuse(term, `"${desired}" is not a regular expression`),
     )
@@ -118,7 +126,10 @@ function parseTerm(term: string): Result<Selector, Failure> {
   return ok(operator === '=' ? has : (guest) => !has(guest))
 }
 
-/** @param texts values of `-l`, each a comma-separated list of terms; at least one */
+/**
+ * Parses selectors. Fails with `usage` for an invalid term, key, status or regular expression.
+ * @param texts values of `-l`, each a comma-separated list of terms; at least one
+ */
 export function parseSelector(texts: readonly string[]): Result<Selector, Failure> {
   const alternatives = texts.map((text) =>
     Result.combine(text.split(',').map((term) => parseTerm(term))).map(
@@ -134,7 +145,9 @@ export function parseSelector(texts: readonly string[]): Result<Selector, Failur
   )
 }
 
-/** Like `parseSelector`; without any selector every guest matches. */
+/**
+ * Like `parseSelector`, but every guest matches if there is no selector. Fails with `usage` for an invalid selector.
+ */
 export function selectorOf(texts: readonly string[]): Result<Selector, Failure> {
   return texts.length === 0 ? ok(() => true) : parseSelector(texts)
 }

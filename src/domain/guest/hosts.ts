@@ -30,7 +30,7 @@ const RESERVED = ['all', 'ungrouped', 'localhost', 'localhost.localdomain']
 /** Interfaces that can be on the real network without the MAC address of a configured NIC: bridges, bonds and passed-through NICs. */
 const PHYSICAL = /^(?:(?:bond|br|em|eth|igb|igc|ix|vlan|vmbr)\d|en[opsx]|Ethernet)/
 
-/** Covers the tags, pools and node names that Proxmox VE accepts. */
+/** True for text with only safe characters, which covers all tags, pools and node names that Proxmox VE accepts. */
 const isPlain = (text: string): boolean => /^[\w.+/-]+$/.test(text)
 
 export const isUserName = (text: string): boolean => /^\w[\w.@-]{0,63}$/.test(text)

@@ -4,9 +4,8 @@ import {fail, type Failure} from '../failure.js'
 const LABEL = /^[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?$/
 
 /**
- * A guest's name must be a DNS name: labels of letters, digits and inner hyphens, each at most 63 long, joined by dots.
- * Proxmox VE does not limit the length, but names with more than 63 characters per label or 253 in all cannot be host
- * names.
+ * Fails with `usage` unless the name is a valid DNS name: dot-separated labels of letters, digits and inner hyphens.
+ * Proxmox VE does not limit the length, but a host name has at most 63 characters per label and 253 in total.
  */
 export function checkGuestName(name: string): Result<string, Failure> {
   const labels = name.split('.')

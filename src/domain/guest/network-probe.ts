@@ -9,7 +9,7 @@ export interface ProbeResult {
   readonly seen: string
 }
 
-/** Connections from this computer to a guest. */
+/** Connections from this machine to a guest. */
 export interface NetworkProbe {
   /** Checks whether a port accepts connections. */
   tcp(host: string, port: number, limits: ProbeLimits): Promise<ProbeResult>

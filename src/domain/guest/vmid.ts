@@ -27,7 +27,7 @@ export interface VmidSpan {
   readonly last: number
 }
 
-/** Parses `8000-8099`. */
+/** Parses a VMID range such as `8000-8099`. Fails with `usage` for an invalid range. */
 export function parseVmidSpan(text: string): Result<VmidSpan, Failure> {
   const [, first = '', last = ''] = /^(\d{1,9})-(\d{1,9})$/.exec(text.trim()) ?? []
   const span = {first: Number(first), last: Number(last)}
@@ -44,7 +44,7 @@ export function freeVmid({first, last}: VmidSpan, used: ReadonlySet<number>): nu
   return undefined
 }
 
-/** Checks a VMID from the command line. */
+/** Checks a VMID from the command line. Fails with `usage` if it is out of range. */
 export function checkVmid(vmid: number, field = '--vmid'): Result<number, Failure> {
   if (Number.isInteger(vmid) && vmid >= LOWEST_VMID && vmid <= HIGHEST_VMID) return ok(vmid)
   return fail('usage', `${field} ${vmid} is not a valid VMID`, {

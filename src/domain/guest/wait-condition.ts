@@ -25,7 +25,10 @@ const PLAIN = ['running', 'stopped', 'agent', 'ip4', 'ip6', 'cloud-init', 'lock-
 /** All conditions, for hints and help texts. */
 export const WAIT_CONDITIONS = [...PLAIN, 'tcp:PORT', 'http:[PORT]/PATH', 'https:[PORT]/PATH'] as const
 
-/** Parses a condition: `running`, `tcp:22`, `http:/health`, `https:8443/health`, `https://app.lan/health`. */
+/**
+ * Parses a condition: `running`, `tcp:22`, `http:/health`, `https:8443/health`, `https://app.lan/health`. Fails with
+ * `usage` for an invalid condition, or a URL with credentials.
+ */
 export function parseWaitCondition(text: string): Result<WaitCondition, Failure> {
   const plain = PLAIN.find((known) => known === text)
   if (plain !== undefined) return ok({text, kind: plain})
@@ -46,11 +49,13 @@ export function parseWaitCondition(text: string): Result<WaitCondition, Failure>
 }
 
 function parseUrl(text: string): Result<WaitCondition, Failure> {
-  if (!URL.canParse(text)) return refuse(text, 'is not an address')
+  if (!URL.canParse(text)) return refuse(text, 'is not a valid URL')
   const {username, password} = new URL(text)
   return username === '' && password === ''
     ? ok({text, kind: 'url', url: text})
-    : fail('usage', 'an address to wait for must not hold a user or a password', {hint: 'leave them out'})
+    : fail('usage', 'the URL to wait for must not contain a user name or password', {
+        hint: 'Remove the credentials from the URL',
+      })
 }
 
 function portOf(text: string, digits: string): Result<number, Failure> {
@@ -71,7 +76,10 @@ export function needsRunning({kind}: WaitCondition): boolean {
   return kind !== 'stopped' && kind !== 'lock-free' && kind !== 'url'
 }
 
-/** Refuses conditions that this type of guest can never meet, or that exclude each other, before any request is sent. */
+/**
+ * Checks wait conditions before any request is sent. Fails with `not-supported` if this type of guest can never meet
+ * one, and with `usage` if they exclude each other.
+ */
 export function checkConditions(
   conditions: readonly WaitCondition[],
   type: GuestType,
@@ -89,7 +97,7 @@ export function checkConditions(
   const stopped = conditions.find(({kind}) => kind === 'stopped')
   const running = conditions.find((condition) => needsRunning(condition))
   if (!any && stopped !== undefined && running !== undefined) {
-    return fail('usage', `${stopped.text} and ${running.text} cannot hold at the same time`, {
+    return fail('usage', `${stopped.text} and ${running.text} cannot be true at the same time`, {
       hint: 'Leave one of them out, or wait for either with --any',
     })
   }

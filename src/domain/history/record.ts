@@ -34,14 +34,17 @@ export interface HistoryRecord {
   readonly undoneAt?: string
 }
 
-/** The keys whose values differ, in any spelling. */
+/** Returns the keys whose values differ. */
 export function changedKeys(before: Settings = {}, after: Settings = {}): string[] {
   const [earlier, later] = [new Map(Object.entries(before)), new Map(Object.entries(after))]
   const keys = new Set([...earlier.keys(), ...later.keys()])
   return [...keys].filter((key) => JSON.stringify(earlier.get(key)) !== JSON.stringify(later.get(key)))
 }
 
-/** The record that `undo` reverts by default. Repeating it goes further back, and does not revert the undo itself. */
+/**
+ * Returns the record that `undo` reverts by default. Records of earlier undos are skipped, so repeating `undo` goes
+ * further back.
+ */
 export function latestUndoable(newestFirst: readonly HistoryRecord[]): HistoryRecord | undefined {
   return newestFirst.find(({undoneAt, undoOf}) => undoneAt === undefined && undoOf === undefined)
 }

@@ -77,8 +77,8 @@ export function unconnectedNics({nics}: SourceVm, {bridge, nets}: DeviceChoices)
 }
 
 /**
- * Applies the user's choices to the devices of a source.
- * @returns `usage` if a NIC has no bridge, or if a choice names a device that the source does not have
+ * Applies the user's choices to the devices of a source. Fails with `usage` if a NIC has no bridge, or if a choice
+ * names a device that the source does not have.
  */
 export function planDevices(vm: SourceVm, choices: DeviceChoices): Result<PlannedDevices, Failure> {
   return checkSlots('--net', choices.nets, vm.nics)

@@ -14,7 +14,7 @@ export interface ImporterWarning {
   readonly value?: string
 }
 
-/** The unchecked description of a VM. Whoever wrote its `.vmx` or `.ovf` file controls these values. */
+/** The unchecked description of a VM. The author of its `.vmx` or `.ovf` file controls these values. */
 export interface ImportMetadata {
   readonly options: ReadonlyMap<string, string>
   /** Without `volume` for an EFI disk. */
@@ -68,8 +68,8 @@ const ALLOWED: readonly (readonly [isKey: (key: string) => boolean, isValue: (va
 ]
 
 /**
- * Checks the description of a VM, and keeps only what is safe to send back.
- * @returns `refused` if a disk or NIC cannot be imported, or if the importer has lost a disk
+ * Checks the description of a VM, and keeps only the values that are safe to send back. Fails with `refused` if a disk
+ * or NIC cannot be imported, or if the importer has lost a disk.
  */
 export function readSourceVm(source: ImportSource, metadata: ImportMetadata): Result<SourceVm, Failure> {
   const options: Record<string, string> = {}

@@ -9,9 +9,9 @@ export interface ImportSource {
   /** The name of the VM on the ESXi host, or the name of the file. */
   readonly name: string
   readonly storage: string
-  /** `old-host:ha-datacenter/datastore1/wiki/wiki.vmx`, `local:import/appliance.ova` */
+  /** Volume ID, e.g. `old-host:ha-datacenter/datastore1/wiki/wiki.vmx` or `local:import/appliance.ova`. */
   readonly volume: string
-  /** The online nodes that can read it; at least one. */
+  /** The online nodes that can read the source; at least one. */
   readonly nodes: readonly string[]
   /** Size of the file. */
   readonly sizeBytes?: number
@@ -21,9 +21,9 @@ export interface ImportSource {
 export const IMPORT_SINCE = {esxi: '8.2', ova: '8.3', ovf: '8.3'} as const
 
 /**
- * Finds a source by its name, by `STORAGE:NAME` or by its volume id.
+ * Finds a source by its name, by `STORAGE:NAME` or by its volume ID. Fails with `usage` if no name is given, and with
+ * `not-found` or `ambiguous-name`. Each failure lists the candidates.
  * @param wanted undefined if the user has named none
- * @returns `usage` without a name, `not-found` or `ambiguous-name`; each lists the candidates
  */
 export function chooseSource(
   sources: readonly ImportSource[],

@@ -7,7 +7,7 @@ import type {PlannedDevices} from './devices.js'
 import type {SourceVm} from './metadata.js'
 import type {ImportSource} from './source.js'
 
-/** An import whose node is still open. */
+/** An import whose target node has not been chosen yet. */
 export interface PlannedImport {
   readonly source: ImportSource
   readonly vm: SourceVm
@@ -18,9 +18,9 @@ export interface PlannedImport {
 
 /** The storages that an import uses on a node. */
 export interface ImportStorages {
-  /** For the EFI disk, and for disks without their own storage. */
+  /** Default storage, used for the EFI disk and for disks without their own storage. */
   readonly usual: string
-  /** Only for an OVA file. */
+  /** Storage for extracting an OVA file. Absent for other sources. */
   readonly working?: string
   readonly needs: readonly StorageNeed[]
 }
@@ -30,9 +30,9 @@ const FILE_BASED: ReadonlySet<string | undefined> = new Set(['btrfs', 'cifs', 'd
 const EFI_BYTES = 4 * 2 ** 20
 
 /**
- * Chooses the storages on a node, and calculates the space that the import needs on them.
+ * Chooses the storages on a node, and calculates the space that the import needs on them. Fails with `usage` if the
+ * user has to choose a storage, and with `refused` if the node has no suitable one.
  * @param requested the storage from the command line or the configuration
- * @returns `usage` if the user has to choose a storage; `refused` if the node has no suitable one
  */
 export function importStorages(
   planned: PlannedImport,

@@ -134,8 +134,8 @@ export function jobDifferences(
 }
 
 /**
- * Selecting guests in another way removes the old selection (docs/proxmox/backups.md, "Backup jobs"); exclusions make
- * no sense with named guests.
+ * Returns the settings that a change removes implicitly. A new way of selecting guests replaces the old one
+ * (docs/proxmox/backups.md, "Backup jobs"), and exclusions do not apply to a list of guests.
  */
 export function impliedUnset(desired: JobParameters): string[] {
   if (desired.vmid !== undefined) return ['all', 'pool', 'exclude']

@@ -6,7 +6,7 @@ import {zonedNextRun} from '../time/zoned-run.js'
 export interface JobRun {
   /** ISO 8601 UTC. */
   readonly startedAt: string
-  /** The worst of its tasks: each node backs up its own guests. */
+  /** The worst state among the run's tasks. Each node backs up its own guests in a separate task. */
   readonly state: TaskState
   readonly upids: readonly string[]
 }

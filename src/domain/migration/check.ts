@@ -11,7 +11,10 @@ interface KnownMove {
   readonly with?: readonly number[]
 }
 
-/** Why an earlier plan can no longer be carried out. Ignores guests that have already moved, and lets the others move at the same time. */
+/**
+ * Returns the reasons why a saved plan can no longer be carried out. Ignores guests that have already moved, and
+ * assumes that the others move at the same time.
+ */
 export function planObstacles(
   facts: PlacementFacts,
   leaving: string,
@@ -41,7 +44,7 @@ export function planObstacles(
 }
 
 /**
- * Why a node has not enough memory for another guest at this moment; undefined if it has.
+ * Returns the reason why a node lacks the memory for another guest right now, or undefined if it has enough.
  * @param coming memory of guests that are migrating to the node, in bytes
  */
 export function memoryObstacle(

@@ -17,7 +17,7 @@ import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placemen
 export type DrainMove = GuestRef &
   Pick<PlannedMove, 'from' | 'manner' | 'memoryBytes' | 'to' | 'with'> & {readonly copies?: true}
 
-/** A plan in a file; carried out unchanged or not at all. */
+/** A drain plan saved to a file. It is carried out unchanged or not at all. */
 export interface SavedDrainPlan {
   readonly node: string
   readonly moves: readonly DrainMove[]
@@ -26,7 +26,7 @@ export interface SavedDrainPlan {
 
 /** What a drain will do. */
 export interface DrainPlan extends SavedDrainPlan {
-  /** Resumes an interrupted drain. */
+  /** True if the plan resumes an interrupted drain. */
   readonly resumed: boolean
   /** False: guests are blocked, so nothing will be done. */
   readonly possible: boolean
@@ -149,9 +149,9 @@ export function planDrain(
 }
 
 /**
- * Checks that a saved plan still covers every running guest of the node, and that every move is still possible.
+ * Checks that a saved plan still covers every running guest of the node, and that every move is still possible. Fails
+ * with a list of what has changed.
  * @param away steps of an earlier run
- * @returns the plan, or a list of what has changed
  */
 export function fitSavedPlan(
   saved: SavedDrainPlan,

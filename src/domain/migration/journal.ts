@@ -85,7 +85,7 @@ function moveState({manner, state}: MoveStep, guest: Where, home: string): Drain
   const stopped = guest.status === 'stopped'
   if (guest.node !== home) return state === 'planned' ? undefined : 'done'
   if (state === 'planned') return stopped === (manner === 'offline') ? 'planned' : undefined
-  // The restart on the way back may have been interrupted.
+  // A container's restart may have been interrupted while it was moving back.
   return state === 'returning' && stopped && manner === 'restart' ? 'begun' : undefined
 }
 
@@ -99,7 +99,7 @@ function haState({state}: HaStep, guest: Where, home: string): DrainStepState | 
   return guest.status !== 'stopped' && (state === 'planned' || state === 'begun') ? state : undefined
 }
 
-/** Where guests have to go back to; without those that were never moved. */
+/** Returns the original node of each guest that has to return. Guests that never moved are omitted. */
 export function originsOf({node, steps}: DrainJournal): GuestOrigin[] {
   return steps
     .filter(({state}) => state !== 'planned')

@@ -20,9 +20,9 @@ export interface PlannedMove extends GuestRef {
   readonly copies?: readonly CopiedDisk[]
   /** VMIDs whose moves must finish first. */
   readonly after?: readonly number[]
-  /** VMIDs that HA moves along. */
+  /** VMIDs of the guests that HA moves together with this guest. */
   readonly with?: readonly number[]
-  /** Score of the node; absent if the node was given. */
+  /** Score of the target node; absent if the user chose the node. */
   readonly score?: number
   readonly parts?: readonly ScorePart[]
 }
@@ -34,7 +34,7 @@ export interface BlockedGuest extends GuestRef {
   /** Set if the guest is managed by HA. */
   readonly ha?: true
   readonly reason: string
-  /** By node; absent if the reason is not a node. */
+  /** Why each node was rejected; absent if the guest is blocked regardless of the node. */
   readonly rejected?: readonly Rejection[]
 }
 
@@ -48,7 +48,7 @@ export interface StayingGuest extends GuestRef {
 export interface NodeMemoryPlan {
   readonly node: string
   readonly memoryBytes?: number
-  /** Limit for guests; absent if the memory of the node is unknown. */
+  /** Memory limit for guests; absent if the memory of the node is unknown. */
   readonly ceilingBytes?: number
   readonly beforeBytes: number
   /** Highest possible usage at any moment. */
@@ -56,7 +56,7 @@ export interface NodeMemoryPlan {
   readonly afterBytes: number
 }
 
-/** For running guests that cannot move: move none at all, leave them running, or shut them down. */
+/** What to do if running guests cannot move: abort the plan, leave them running, or shut them down. */
 export type BlockedPolicy = 'fail' | 'leave' | 'shutdown'
 
 export interface MoveOptions {
@@ -72,13 +72,13 @@ export interface MoveOptions {
 
 /** Where each guest goes. Deterministic. */
 export interface MovePlan {
-  /** False: guests are blocked, and `blocked` is `fail`. */
+  /** False if guests are blocked and the blocked policy is `fail`. */
   readonly possible: boolean
-  /** In the order to start them; several may run at the same time, if `after` allows it. */
+  /** The moves in start order. Several may run at the same time if `after` allows it. */
   readonly moves: readonly PlannedMove[]
   /** Guests to shut down where they are. */
   readonly shutdowns: readonly BlockedGuest[]
-  /** All that cannot move, including `shutdowns`. Stopped guests do not make the plan impossible. */
+  /** All guests that cannot move, including those in `shutdowns`. Stopped guests do not make the plan impossible. */
   readonly blocked: readonly BlockedGuest[]
   readonly staying: readonly StayingGuest[]
   readonly nodes: readonly NodeMemoryPlan[]
@@ -164,7 +164,10 @@ function withObstacle({reason, vmid}: BlockedGuest, held: ReadonlyMap<number, st
     : `${reason}; it cannot be shut down either, because ${obstacle}`
 }
 
-/** Groups of guests that HA keeps together, and guests that stay. If one of a group moves, all do, even stopped ones. */
+/**
+ * Splits guests into groups that leave and guests that stay. If HA keeps guests together and one of them moves, all of
+ * them move, even stopped ones.
+ */
 function whoLeaves(
   facts: PlacementFacts,
   leaving: ReadonlySet<string>,

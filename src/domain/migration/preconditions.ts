@@ -7,21 +7,21 @@ export interface MigrationCheck {
   readonly running: boolean
   /** Missing storages by node. */
   readonly missingStorages?: Readonly<Record<string, readonly string[]>>
-  /** Keys of devices whose mapping has none there, by node. */
+  /** By node, the keys of mapped devices that the node does not have. */
   readonly missingDevices?: Readonly<Record<string, readonly string[]>>
   /** HA resources that forbid a node, by node. */
   readonly blockingHaResources?: Readonly<Record<string, readonly string[]>>
   readonly localDisks: readonly LocalDisk[]
-  /** Devices of the node itself, as `usb0`. */
+  /** Keys of devices passed through from the node, e.g. `usb0`. */
   readonly localResources: readonly string[]
 }
 
 export interface LocalDisk {
   readonly volume: string
-  /** `scsi0`; absent for a disk that is attached to nothing. */
+  /** Key of the disk, e.g. `scsi0`; absent for an unattached disk. */
   readonly key?: string
   readonly sizeBytes?: number
-  /** An image in a drive; it cannot be copied. */
+  /** True for an image in a CD-ROM drive, which cannot be copied. */
   readonly cdrom: boolean
 }
 
@@ -31,19 +31,22 @@ export interface MoveRequest {
   readonly restart?: boolean
   /** Copy the disks of a running VM that are on local storage. */
   readonly localDisks?: boolean
-  /** `local-lvm:ceph,nas:ceph`, one storage for all, or `1` for those of the same names. */
+  /**
+   * Target storages: a map such as `local-lvm:ceph,nas:ceph`, one storage for all disks, or `1` to keep the storage
+   * names.
+   */
   readonly storageMap?: string
   /** Ignore the free space of thin storages. */
   readonly overcommit?: boolean
-  /** KiB/s. */
+  /** Bandwidth limit in KiB/s. */
   readonly bandwidthKib?: number
   /** How long a container gets to shut down. */
   readonly shutdownSeconds?: number
 }
 
 /**
- * Why a guest cannot be migrated like this, and what to do; undefined if no obstacle is known. Cloud-init drives are
- * listed like ISO images, but are copied, as are unused disks (docs/proxmox/cluster.md, "Migrating a VM").
+ * Returns the reason why a guest cannot be migrated with these options, or undefined if none is known. Cloud-init
+ * drives are listed like ISO images, but are copied, as are unused disks (docs/proxmox/cluster.md, "Migrating a VM").
  */
 export function migrationObstacle(
   type: GuestType,

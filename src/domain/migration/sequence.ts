@@ -7,9 +7,9 @@ export interface Arrival {
 }
 
 export interface Sequence {
-  /** The moves in an order in which each target has enough room. */
+  /** The moves, ordered so that each target has enough free memory. */
   readonly steps: readonly SequenceStep[]
-  /** Units for which there is never enough room; all others are in `steps`. */
+  /** Units that never fit on their target. All other units are in `steps`. */
   readonly stuck: readonly Arrival[]
   /** Highest memory usage of each node during the moves. */
   readonly peak: readonly number[]
@@ -49,7 +49,7 @@ export function sequenceMoves(
   return {steps, peak, stuck: arrivals.filter((arrival) => !order.includes(arrival))}
 }
 
-/** Moves each unit as soon as there is enough room. Searches for another order only if that can help. */
+/** Moves each unit as soon as it fits on its target. Searches for another order only if that can help. */
 function orderOf(board: ClusterCapacity, arrivals: readonly Arrival[], budget: number): readonly Arrival[] {
   const undo: (() => void)[] = []
   const order: Arrival[] = []

@@ -1,4 +1,4 @@
-/** Missing values are absent. */
+/** Details of a node. Values that Proxmox VE did not report are absent. */
 export interface NodeDetails {
   readonly node: string
   /** Proxmox VE release, e.g. `8.4.1`. */
@@ -11,7 +11,7 @@ export interface NodeDetails {
   readonly cpuCores?: number
   /** Number of CPU threads. */
   readonly cpus?: number
-  /** 0..1 */
+  /** CPU usage, from 0 to 1. */
   readonly cpuUsage?: number
   /** Share of the time that the CPUs wait for disks, 0..1. */
   readonly ioWait?: number
@@ -30,11 +30,11 @@ export interface NodeDetails {
 export interface NodeService {
   readonly service: string
   readonly description?: string
-  /** `running`, `dead`, … */
+  /** Sub-state as systemd names it, e.g. `running` or `dead`. */
   readonly state: string
   /** Active state as systemd names it. */
   readonly activeState?: string
-  /** `enabled`, `disabled`, `masked`, `not-found`. */
+  /** Unit file state: `enabled`, `disabled`, `masked` or `not-found`. */
   readonly unitState?: string
 }
 
@@ -56,7 +56,7 @@ export interface NodeUpdate {
 
 /** An APT repository in the configuration of a node. */
 export interface PackageSource {
-  /** `/etc/apt/sources.list.d/pve-enterprise.list` */
+  /** Path of the source file, e.g. `/etc/apt/sources.list.d/pve-enterprise.list`. */
   readonly path: string
   /** Position of the repository in the file, which the API uses as its identifier. */
   readonly index: number
@@ -87,13 +87,13 @@ export interface NodeTime {
   readonly time: string
   /** How far the node's wall clock is ahead of UTC. */
   readonly utcOffsetSeconds: number
-  /** How far the node's clock is ahead of this computer's, accurate to a second; absent if it was not measured. */
+  /** How far the node's clock is ahead of this machine's, accurate to a second; absent if it was not measured. */
   readonly clockOffsetSeconds?: number
 }
 
 export interface Subscription {
   readonly node: string
-  /** `active`, `notfound`, `expired`, … */
+  /** Subscription status, e.g. `active`, `notfound` or `expired`. */
   readonly status: string
   readonly level?: string
   readonly productName?: string

@@ -26,7 +26,7 @@ export function nodeNotFound(node: string, nodes: readonly {readonly node: strin
 
 /** Why a node cannot take any guest; undefined if it can. */
 export function nodeObstacle({haState, status}: ClusterNode): string | undefined {
-  if (status !== 'online') return status === 'offline' ? 'offline' : 'reports no figures yet'
+  if (status !== 'online') return status === 'offline' ? 'offline' : 'reports no usage data yet'
   return inMaintenance({haState}) ? 'in maintenance' : undefined
 }
 

@@ -1,8 +1,8 @@
 export interface PhysicalDisk {
   readonly node: string
-  /** `/dev/sda` */
+  /** Device path, e.g. `/dev/sda`. */
   readonly device: string
-  /** `ssd`, `hdd`, `nvme`, `usb`. */
+  /** Disk type: `ssd`, `hdd`, `nvme` or `usb`. */
   readonly type?: string
   readonly vendor?: string
   readonly model?: string
@@ -15,7 +15,7 @@ export interface PhysicalDisk {
   readonly health?: string
   /** Worn share of the disk's lifetime, 0..1; solid-state disks only. */
   readonly wearFraction?: number
-  /** `LVM`, `ZFS`, `ext4`, `partitions`, …; absent if unused. */
+  /** What the disk is used for, e.g. `LVM`, `ZFS`, `ext4` or `partitions`; absent if unused. */
   readonly usage?: string
   readonly mounted?: boolean
   /** Numbers of the Ceph OSDs on the disk. */
@@ -24,20 +24,20 @@ export interface PhysicalDisk {
 
 /** SMART values of a disk. */
 export interface DiskCondition {
-  /** Temperature in degrees. */
+  /** Temperature in degrees Celsius. */
   readonly celsius?: number
-  /** Hours that the disk has been on in its life. */
+  /** Total power-on hours. */
   readonly hours?: number
 }
 
 /** A pool of ZFS, or a thin pool of LVM. */
 export interface StoragePool {
   readonly node: string
-  /** `rpool`, `pve/data` */
+  /** Pool name, e.g. `rpool` or `pve/data`. */
   readonly name: string
   /** ZFS only: `ONLINE`, `DEGRADED`, `FAULTED`, `SUSPENDED`, … */
   readonly health?: string
-  /** LVM only: space for the list of blocks. */
+  /** LVM only: size of the thin pool's metadata volume. */
   readonly metadataBytes?: number
   readonly metadataUsedBytes?: number
 }

@@ -4,8 +4,8 @@ import type {ClusterNode} from '../node/node.js'
 import type {NodeStorage} from '../storage/storage.js'
 
 /**
- * Snapshot of everything that decides where guests can run. What could not be read is absent: missing bridges or mappings exclude
- * no node, but a node without memory values takes no guests.
+ * Snapshot of everything that decides where guests can run. Values that could not be read are absent. Missing bridges
+ * or mappings exclude no node, but a node without memory values takes no guests.
  */
 export interface PlacementFacts {
   readonly nodes: readonly PlacementNode[]
@@ -53,7 +53,7 @@ export interface GuestNeeds {
 
 /** A volume that the guest's node must have access to. */
 export interface DiskNeed {
-  /** `scsi0`, `rootfs` */
+  /** Key of the disk, e.g. `scsi0` or `rootfs`. */
   readonly key: string
   readonly storage: string
   /** `generated`: a cloud-init drive, which moves automatically. */
@@ -73,7 +73,7 @@ export interface DeviceNeed {
   readonly live: boolean
 }
 
-/** `pci:gpu` */
+/** Returns the ID of a resource mapping, e.g. `pci:gpu`. */
 export function mappingId({kind, mapping}: Pick<DeviceNeed, 'kind' | 'mapping'>): string {
   return `${kind}:${mapping}`
 }
@@ -96,7 +96,7 @@ export function memoryLoad(
 }
 
 /**
- * The memory limit that lets all guests return, 0..1 or more.
+ * Returns the memory ceiling, as a fraction of the node's memory, that lets all drained guests return. May exceed 1.
  * @param bytes `memoryLoad` before the drain
  */
 export function fullAgain(

@@ -59,8 +59,8 @@ export interface NodeRequirements {
   /** Nodes that the server has already refused, with the reason. */
   readonly refused: ReadonlyMap<string, string>
   /**
-   * Name of the guest. Guests whose names differ only in their number (`web-1`, `web-2`) are kept apart; if there are none,
-   * guests with the same tags.
+   * Name of the guest. Guests whose names differ only in their number (`web-1`, `web-2`) are spread across nodes. If
+   * there are no such guests, guests with the same tags are spread instead.
    */
   readonly name?: string
   readonly tags?: readonly string[]

@@ -92,7 +92,9 @@ function mayCopy({kind, storage}: DiskNeed, {localDisks, storageMap = {}}: Place
   return kind === 'generated' || (kind === 'disk' && (localDisks || Object.hasOwn(storageMap, storage)))
 }
 
-/** Storages that send a volume with its snapshots; of other ones, the VM images in qcow2 files go with theirs. */
+/**
+ * Storage types that can transfer a volume with its snapshots. On other types, only qcow2 images keep their snapshots.
+ */
 const SENDS_SNAPSHOTS: ReadonlySet<string> = new Set(['btrfs', 'zfspool'])
 
 /**

@@ -6,7 +6,7 @@ export type ScorePartName = 'affinity' | 'cpu' | 'memory' | 'spread' | 'stay'
 /** One criterion of a score: `points` is value times weight. */
 export interface ScorePart {
   readonly part: ScorePartName
-  /** 0..1; higher is better. */
+  /** Value of the criterion, from 0 to 1. Higher is better. */
   readonly value: number
   readonly weight: number
   readonly points: number
@@ -54,7 +54,7 @@ export function nameGroup(name: string | undefined): string | undefined {
 type Named = Pick<Guest, 'name' | 'node' | 'tags' | 'template' | 'vmid'>
 
 /**
- * Similar guests: with the same name group, else with a common tag.
+ * Returns the guests that are similar to a guest: those in the same name group, or else those with a common tag.
  * @param guest `vmid` is 0 for a new guest
  */
 export function likesOf<G extends Named>(

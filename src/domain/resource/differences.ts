@@ -23,7 +23,8 @@ export function settingDifferences(
 ): Difference[] {
   const only = (settings: Settings, wanted: readonly string[]) =>
     toDocument(format, Object.fromEntries(Object.entries(settings).filter(([key]) => wanted.includes(key))))
-  // Files leave out some details, such as the names of volumes. A change of nothing else must still be shown.
+  // Resource files omit some details, such as volume names. A change that affects only those details must still be
+  // shown.
   const hidden = keys.filter((key) => documentDifferences(only(before, [key]), only(after, [key])).length === 0)
   return [
     ...documentDifferences(only(before, keys), only(after, keys)),

@@ -5,7 +5,7 @@ import type {EntryField, EntryKind} from '../entry/kind.js'
 import type {Document, FileValue} from './resource.js'
 import {splitList, type Patch, type Settings, type Value} from './settings.js'
 
-/** A key of a resource file. A field without `toApi` identifies the resource, or only counts when it is created. */
+/** A key of a resource file. A field without `toApi` identifies the resource, or only applies at creation. */
 export interface Field {
   /** Checks the value, and does not transform it. `null` is allowed by the format, and need not be listed here. */
   readonly schema: z.ZodMiniType
@@ -87,7 +87,7 @@ export function listType(separator: string): ValueType {
 /** A list that the API takes as a repeated parameter. */
 export const TEXTS: ValueType = {schema: oneOrMore, toFile: itemsOf, toApi: (value) => itemsOf(value).map(String)}
 
-/** Seconds since 1970 in the API, where 0 means never. */
+/** A timestamp, which the API stores as seconds since 1970, with 0 for never. */
 export const TIME: ValueType = {
   schema: textWhere(
     (text) =>

@@ -9,7 +9,7 @@ import {applyPatch, type Patch, type Settings, type Value} from './settings.js'
 /** A mistake in a document. */
 export interface Mistake {
   readonly path: readonly string[]
-  /** Continues the key: `is missing`. */
+  /** The text that follows the key in the error message, e.g. `is missing`. */
   readonly message: string
   readonly remedy: string
 }
@@ -47,7 +47,7 @@ const SECRET_SOURCES = {File: 'file', Env: 'env', Command: 'command'} as const
 
 const OPTION_NAME = /^[a-z][\w.-]*$/i
 
-/** Creating a schema costs many times as much as checking a document with it. */
+/** Schemas are cached, because creating one costs far more than validating a document. */
 const cachedSchema = memoize((format: Format) => createSchema(format, false))
 
 /** The schema of a document, without `kind`. A nested document has no keys that identify it. */
@@ -165,7 +165,7 @@ export function pathOf(format: Format, document: Document, key: string): string[
   return isDocument(value) && Object.hasOwn(value, key) ? [field, key] : [field]
 }
 
-/** The same order in every locale, with `scsi2` before `scsi10`. */
+/** Compares names independently of the locale, with `scsi2` before `scsi10`. */
 export function byName(a: string, b: string): number {
   const padded = (name: string) => name.replaceAll(/\d+/g, (digits) => digits.padStart(12, '0'))
   return padded(a) < padded(b) || (padded(a) === padded(b) && a < b) ? -1 : Number(a !== b)

@@ -52,7 +52,7 @@ export function revealsSecret(mask: Mask, value: Parameters<typeof itemsOf>[0]):
 
 const SECRET_NAME = /auth|cookie|credential|key|pass|secret|sig|token/i
 
-/** The places where a password, and the tokens of Discord, Slack and Telegram, appear in a URL. */
+/** Patterns for the passwords, and the Discord, Slack and Telegram tokens, that a URL can contain. */
 const URL_SECRETS = [
   /^(\w+:\/\/[^/:@]*:)([^/]+)(?=@)/,
   /(\/api\/webhooks\/\d+\/)([^/?]+)/,
@@ -71,7 +71,10 @@ export function hideInUrl(url: string): string {
   return URL_SECRETS.reduce((text, pattern) => text.replace(pattern, hide), withoutQuerySecrets)
 }
 
-/** @param header `name=NAME,value=BASE64` */
+/**
+ * Masks the secret in a webhook header.
+ * @param header `name=NAME,value=BASE64`
+ */
 export function hideInHeader(header: string): string {
   const name = /(?:^|,)name=([^,]*)/.exec(header)?.[1] ?? ''
   const value = /(?:^|,)value=([^,]*)/.exec(header)?.[1] ?? ''

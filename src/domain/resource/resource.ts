@@ -49,7 +49,7 @@ export interface SecretReference {
 
 export interface Position {
   readonly file: string
-  /** From 1. */
+  /** Line number, starting at 1. */
   readonly line?: number
   readonly column?: number
 }
@@ -58,9 +58,12 @@ export interface Position {
 export interface Desired extends ResourceId {
   /** True if the resource should not exist. */
   readonly isAbsent: boolean
-  /** The validated document, for its identity and the keys that only count at creation. */
+  /** The validated document, which provides the identity and the keys that only apply at creation. */
   readonly document: Document
-  /** Takes the present settings because a file can name single parts of a property string. */
+  /**
+   * Returns the changes to make. It takes the current settings, because a file can set single parts of a property
+   * string.
+   */
   patch(present: Settings): Patch
   readonly secrets: readonly SecretReference[]
   /** Position of a key of the document. Absent if the state does not come from a file. */
@@ -94,7 +97,7 @@ export function isDocument(value: unknown): value is Document {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** A text that is unique among all kinds, for maps and sets. */
+/** Returns a key that is unique across all resource kinds, for maps and sets. */
 export function keyOf({id, kind}: ResourceId): string {
   return `${kind} ${id}`
 }

@@ -56,7 +56,9 @@ export interface GuestCpu {
 
 export interface AgentInfo {
   readonly version: string
-  /** The commands that the agent supports, and below those that its configuration blocks, without `guest-`. */
+  /**
+   * The enabled commands, without the prefix `guest-`. `disabled` lists those that the agent's configuration blocks.
+   */
   readonly enabled: readonly string[]
   readonly disabled: readonly string[]
 }

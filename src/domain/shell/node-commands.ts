@@ -9,7 +9,7 @@ type Slot = (scope: NodeScope) => string
 
 export interface NodeOperation {
   readonly words: readonly (Slot | string)[]
-  /** What may follow the words: anything, or pairs of an option and its value, as regular expressions. */
+  /** The allowed extra arguments: anything, or pairs of an option and its value, as regular expressions. */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
 }
 

@@ -25,7 +25,7 @@ export interface RemoteResult {
  * the addresses of its guests may belong to real machines in the local network.
  */
 export interface SimulatedHosts {
-  /** @returns `not-supported` for a host or a command that is not simulated */
+  /** Runs a command on a simulated host. Fails with `not-supported` for a host or a command that is not simulated. */
   run(command: RemoteCommand): Promise<Result<RemoteResult, Failure>>
   /**
    * Checks whether a host accepts connections.
@@ -40,7 +40,10 @@ export function isLoopbackHost(host: string): boolean {
   return ip === undefined ? host === 'localhost' : isLoopback(ip)
 }
 
-/** @param action completes "the simulator cannot …" */
+/**
+ * Returns the failure for an action that the simulator does not support.
+ * @param action completes "the simulator cannot …"
+ */
 export function notSimulated(action: string, hint = 'Use a real cluster for this: homelab context list'): Failure {
   return failure('not-supported', `the simulator cannot ${action}`, {hint, details: {reason: 'not-simulated'}})
 }

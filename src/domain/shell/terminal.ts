@@ -22,15 +22,15 @@ export interface Terminal {
 const CONTROL = 0x1f
 
 /**
- * Parses a control key: `ctrl-]` or `^]`.
- * @returns its byte; undefined for `none`
+ * Parses a control key such as `ctrl-]` or `^]` into its byte; undefined for `none`. Fails with `usage` for any other
+ * text.
  */
 export function parseEscapeKey(text: string): Result<number | undefined, Failure> {
   if (text.toLowerCase() === 'none') return ok(undefined)
   const key = /^(?:ctrl[-+]|\^)([a-z[\]\\^_@])$/i.exec(text)?.[1]
   if (key === undefined) {
     return fail('usage', `invalid key "${text}"`, {
-      hint: 'use ctrl-] or another ctrl- with a letter, or none',
+      hint: 'Use ctrl-], ctrl- with a letter, or none',
     })
   }
 

@@ -13,7 +13,10 @@ export interface PruneRequest {
 
 export interface PruneDecision {
   readonly snapshot: Snapshot
-  /** Snapshots with another mark than `keep` and `remove` are kept and not counted: one with a date in the future would count as the newest. */
+  /**
+   * Snapshots with a mark other than `keep` or `remove` are kept and not counted. Otherwise a snapshot dated in the
+   * future would count as the newest.
+   */
   readonly mark: 'dated-in-future' | 'foreign' | 'incomplete' | 'keep' | 'remove'
   /** Why the snapshot is kept: a rule, or its age. */
   readonly by?: KeepRule | 'age'

@@ -99,7 +99,7 @@ export function snapshotName(
   )
 }
 
-/** Refuses names that Proxmox VE does not accept (docs/proxmox/guests.md, "Snapshots"). */
+/** Fails with `usage` for a snapshot name that Proxmox VE does not accept (docs/proxmox/guests.md, "Snapshots"). */
 export function checkSnapshotName(
   {type, ...guest}: Pick<Guest, 'name' | 'type' | 'vmid'>,
   name: string,

@@ -2,7 +2,7 @@ import type {Snapshot, SnapshotSet} from './snapshot.js'
 
 /** A line of the tree: a snapshot, or the current state of the guest. */
 export interface TreeLine {
-  /** `│  └─ ` */
+  /** The tree-drawing prefix of the line, e.g. `│ └─`. */
   readonly branch: string
   /** Undefined for the current state. */
   readonly snapshot?: Snapshot
@@ -35,7 +35,7 @@ export function treeOf(set: SnapshotSet): TreeLine[] {
     }
   }
   walk('', '')
-  // Snapshots in a circle have no root. Proxmox VE never creates one, but the configuration file can be edited.
+  // Snapshots in a cycle have no root. Proxmox VE never creates a cycle, but the configuration file can be edited.
   for (const snapshot of set.snapshots) {
     if (!shown.has(snapshot.name)) {
       shown.add(snapshot.name)

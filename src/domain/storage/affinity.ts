@@ -3,7 +3,8 @@ import {formatSize} from '../text/size.js'
 import type {NodeStorage} from './storage.js'
 
 /**
- * `nas (3.1 TiB free, shared by pve1, pve2)`, `local-lvm (780 GiB free, local to pve1)`
+ * Describes a storage for messages, e.g. `nas (3.1 TiB free, shared by pve1, pve2)` or `local-lvm (780 GiB free, local
+ * to pve1)`.
  * @param all the storages of the cluster, with an entry for each node
  */
 export function describeStorage(

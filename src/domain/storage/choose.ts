@@ -7,7 +7,8 @@ import {describeStorage} from './affinity.js'
 import {holdsDisksOf, type NodeStorage} from './storage.js'
 
 /**
- * The default storage for new disks of a guest: the only suitable one on the node. If there are several, the user has to choose.
+ * Returns the default storage for new disks of a guest: the only suitable one on the node. Fails with `refused` if
+ * there is none, and with `usage` if there are several.
  * @param flag name of the flag for messages: `--storage`
  */
 export function defaultStorage(

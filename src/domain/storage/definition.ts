@@ -7,7 +7,7 @@ export type StorageOptions = Readonly<Record<string, number | string>>
 export interface StorageDefinition {
   readonly storage: string
   readonly type: string
-  /** `images`, `rootdir`, `iso`, `vztmpl`, `backup`, `snippets`, `import` */
+  /** Allowed content types: `images`, `rootdir`, `iso`, `vztmpl`, `backup`, `snippets` or `import`. */
   readonly content: readonly string[]
   /** True if all nodes see the same content. */
   readonly shared: boolean

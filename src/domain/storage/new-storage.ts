@@ -38,7 +38,7 @@ const HOST: Shape = {
 }
 const LVM: Shape = {pattern: LVM_NAME, hint: 'Use the name that "vgs" or "lvs" shows on the node'}
 
-/** Valid values; Proxmox VE accepts some invalid ones, and fails later. */
+/** Patterns for valid option values. Proxmox VE accepts some invalid values and only fails later. */
 const SHAPES = dictionary<Shape>({
   path: DIRECTORY,
   export: ABSOLUTE,
@@ -57,7 +57,7 @@ const SHAPES = dictionary<Shape>({
   blocksize: {pattern: /^\d+[kmg]?$/i, hint: 'Use a size, e.g. 16k'},
 })
 
-/** See docs/proxmox/api.md, "Names and limits". */
+/** Fails with `usage` for an invalid storage name (docs/proxmox/api.md, "Names and limits"). */
 export function checkStorageName(name: string): Result<string, Failure> {
   return STORAGE_ID.test(name)
     ? ok(name)
@@ -67,6 +67,10 @@ export function checkStorageName(name: string): Result<string, Failure> {
       })
 }
 
+/**
+ * Checks and normalizes a new storage. Fails with `usage` for an unknown type, an invalid name, or a missing or invalid
+ * option.
+ */
 export function checkNewStorage(request: NewStorage): Result<NewStorage, Failure> {
   const type = storageTypeOf(request.type)
   if (type === undefined) return fail('usage', `unknown storage type "${request.type}"`)
@@ -82,7 +86,7 @@ export function checkNewStorage(request: NewStorage): Result<NewStorage, Failure
     .andThen((values) => keptWithoutBackups(type, values).map(() => ({...request, values})))
 }
 
-/** Checks and normalizes values. */
+/** Checks and normalizes storage options. Fails with `usage` for an invalid value. */
 export function checkStorageValues(
   name: string,
   type: Pick<StorageType, 'content'>,
@@ -147,7 +151,7 @@ export function isValueSo(definition: StorageDefinition, option: string, value: 
   }
 }
 
-/** `is_mountpoint` -> `--is-mountpoint` */
+/** Converts an API option to a flag: `is_mountpoint` -> `--is-mountpoint`. */
 export function flagOf(option: string): string {
   return `--${option.replaceAll('_', '-')}`
 }

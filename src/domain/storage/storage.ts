@@ -8,7 +8,7 @@ export interface NodeStorage {
   readonly content: readonly string[]
   readonly totalBytes?: number
   readonly usedBytes?: number
-  /** Reserved for planned guests. */
+  /** Space reserved for planned guests. */
   readonly promisedBytes?: number
 }
 

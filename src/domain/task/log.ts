@@ -1,6 +1,6 @@
 /** An important line of a task log. */
 export interface LogLine {
-  /** Starts at 1. */
+  /** Line number, starting at 1. */
   readonly line: number
   readonly text: string
   readonly level: 'error' | 'info' | 'warning'
@@ -10,7 +10,7 @@ export interface LogLine {
 
 /** Maximum number of lines: half from the start, half from the end. */
 const MOST = 20
-/** Lines before the last one, for a log without errors. */
+/** Number of lines to show before the last line, if a log has no error lines. */
 const CONTEXT = 3
 
 const ERROR =
@@ -65,7 +65,7 @@ function shortened(lines: readonly LogLine[]): LogLine[] {
   return lines.length <= MOST ? [...lines] : [...lines.slice(0, MOST / 2), ...lines.slice(-MOST / 2)]
 }
 
-/** `ERROR: Backup of VM 100 failed - …` */
+/** Returns the VMID in a log line such as `ERROR: Backup of VM 100 failed - …`. */
 export function guestOfLine(text: string): number | undefined {
   const match = /\b(?:VM|CT) (\d{3,9})\b/.exec(text)
   return match === null ? undefined : Number(match[1])

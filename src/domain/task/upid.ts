@@ -22,6 +22,7 @@ export function parseUpid(text: string): Upid | undefined {
   return {upid: text, node, startTime: new Date(Number.parseInt(start, 16) * 1000), type, id, user}
 }
 
+/** Parses a UPID. Fails with `usage` if it is invalid. */
 export function readUpid(text: string): Result<Upid, Failure> {
   const upid = parseUpid(text)
   return upid === undefined

@@ -26,7 +26,10 @@ const OWN: ReadonlySet<string> = new Set([
 /** Parts of a disk's value that describe its volume. */
 const OF_THE_VOLUME: ReadonlySet<string> = new Set(['file', 'format', 'media', 'size', 'volume'])
 
-/** Refuses to rebuild a template with content that is neither in its image nor in its configuration: further disks, or a cloud-init password. */
+/**
+ * Fails with `refused` if a rebuild would lose content that is in neither the image nor the configuration (additional
+ * disks or a cloud-init password), or if the boot disk is unknown.
+ */
 export function notRebuildable(old: Config): Result<void, Failure> {
   const boot = bootDisk(old)
   if (boot === undefined) {

@@ -6,7 +6,7 @@ export interface Provenance {
   readonly vmid: number
   /** ISO 8601 UTC. */
   readonly builtAt: string
-  /** `sha256:9f86d0…` */
+  /** Checksum of the image, e.g. `sha256:9f86d0…`. */
   readonly checksum: string
   readonly url: string
   /** When a newer template took over the name, ISO 8601 UTC. */

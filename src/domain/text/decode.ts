@@ -9,7 +9,8 @@ const MARKS: readonly {readonly encoding: string; readonly mark: readonly number
 ]
 
 /**
- * Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes line ends.
+ * Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes line ends. Fails with `usage` if the data is not
+ * valid text.
  * @param source for the message, which never contains the text
  */
 export function decodeText(bytes: Uint8Array, source: string): Result<string, Failure> {

@@ -6,7 +6,7 @@ export function trimmedLines(text: string): string[] {
     .filter((line) => line !== '')
 }
 
-/** `1 guest`, `3 guests` */
+/** Formats a count with its noun: `1 guest`, `3 guests`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

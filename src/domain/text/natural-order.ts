@@ -25,7 +25,7 @@ function compareText(a: string, b: string): number {
   return left.length - right.length || plainOrder(a, b)
 }
 
-/** Does not depend on the locale. */
+/** Compares strings independently of the locale. */
 function plainOrder(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }

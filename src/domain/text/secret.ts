@@ -11,7 +11,7 @@ export class Secret {
     this.#value = value
   }
 
-  /** The value itself. */
+  /** Returns the secret in plain text. */
   reveal(): string {
     return this.#value
   }

@@ -4,7 +4,8 @@ import {fail, type Failure} from '../failure.js'
 const TYPE = /^(?:ssh-(?:rsa|dss|ed25519|ed448)|ecdsa-sha2-nistp\d+|sk-[\w@.-]+|[\w-]+-cert-v\d+@openssh\.com)$/
 
 /**
- * Reads one key per line, without comments and duplicates. Refuses private keys.
+ * Parses one public key per line, without comments and duplicates. Fails with `usage` for a private key, an invalid
+ * line, or no key at all.
  * @param source for the message, which never contains a key
  */
 export function parsePublicKeys(text: string, source: string): Result<string[], Failure> {

@@ -125,8 +125,8 @@ function parseTime(text: string): Fields | undefined {
 }
 
 /**
- * Reads a calendar event: `[WEEKDAYS] [DATE] [TIME]` or a word such as `daily`. Without a time it runs at midnight. The error is the part of the
- * text that could not be read.
+ * Parses a calendar event: `[WEEKDAYS] [DATE] [TIME]` or a word such as `daily`. The default time is midnight. Fails
+ * with the part of the text that could not be parsed.
  */
 export function parseCalendarEvent(text: string): Result<CalendarEvent, string> {
   const special = SPECIALS[text.trim().toLowerCase()]

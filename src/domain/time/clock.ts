@@ -14,7 +14,7 @@ export function isInFuture(timeMs: number, nowMs: number): boolean {
   return timeMs - nowMs > CLOCK_TOLERANCE_MS
 }
 
-/** The clock of this computer. */
+/** The clock of this machine. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   sleep: (milliseconds, signal) =>

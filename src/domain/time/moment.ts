@@ -8,8 +8,8 @@ export type Moment = {readonly agoMs: number} | {readonly at: Date}
 const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}))?(Z|[+-]\d{2}:\d{2})?)?$/
 
 /**
- * Parses `2h`, `3d`, `2026-01-31`, `2026-01-31T10:00`, `2026-01-31 10:00:05Z`. A date without a time zone is in this computer's
- * zone; without a time it means midnight.
+ * Parses `2h`, `3d`, `2026-01-31`, `2026-01-31T10:00`, `2026-01-31 10:00:05Z`. A date without a time zone is in this
+ * computer's zone; without a time it means midnight. Fails with `usage` for any other text.
  */
 export function parseMoment(text: string): Result<Moment, Failure> {
   const duration = parseDuration(text)
@@ -25,7 +25,10 @@ export function parseMoment(text: string): Result<Moment, Failure> {
     : ok({at})
 }
 
-/** @param now ms since 1970 */
+/**
+ * Resolves a moment to an absolute time.
+ * @param now ms since 1970
+ */
 export function momentAt(moment: Moment, now: number): Date {
   return 'at' in moment ? moment.at : new Date(now - moment.agoMs)
 }

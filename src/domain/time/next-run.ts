@@ -1,7 +1,10 @@
 import type {CalendarEvent} from './calendar-event.js'
 
 const DAY = 86_400
-/** How many days to search for a match. Long enough for leap days, and an end for impossible dates (`02-30`). */
+/**
+ * How many days to search for a match. Long enough for leap days; it also ends the search for impossible dates
+ * (`02-30`).
+ */
 const HORIZON_DAYS = 366 * 9
 
 /**

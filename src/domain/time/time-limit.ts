@@ -1,13 +1,13 @@
 /** Maximum delay of a timer in Node. */
 const MAX_MS = 2 ** 31 - 1
 
-/** The number of parts in which `afterWaiting` counts. */
+/** Number of intervals into which `afterWaiting` splits its timeout. */
 const PARTS = 8
 
 /**
- * Calls `late` when this process has waited for some time. While it is stopped or its computer sleeps, it cannot take an answer,
- * so however long that lasts, it counts only as a part of the time.
- * @returns a function that cancels the call
+ * Calls `late` after a timeout. The timeout is counted in several intervals, so a suspended process or a sleeping
+ * machine uses up only one of them and still gets time to receive its response.
+ * @returns a function that cancels the timer
  */
 export function afterWaiting(timeoutMs: number, late: () => void): () => void {
   let left = PARTS

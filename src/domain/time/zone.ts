@@ -63,7 +63,7 @@ function createClock(timeZone: string): ZonedClock {
   }
 }
 
-/** Returns a function from a time to a short text for people elsewhere: `21 Dec, 03:30 CET`. */
+/** Returns a function that formats a time with its zone, for readers in other time zones: `21 Dec, 03:30 CET`. */
 export function momentsIn(timeZone: string): (timeMs: number) => string {
   const format = new Intl.DateTimeFormat('en-GB', {
     timeZone,

@@ -99,7 +99,7 @@ export function prepareInstance(
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
       return errAsync(
         failure('conflict', `the state of the simulator ${name} is that of a Proxmox VE ${record.pveVersion}`, {
-          hint: `start anew: homelab simulator stop --name ${name} --purge`,
+          hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
         }),
       )
     }

@@ -149,7 +149,7 @@ describe('the autopilot file', () => {
       '2:1 hypervisor_host: cannot be used with hypervisor.context (keep only one of the two keys)',
     ])
     expect(await problems('hypervisor: {host: [a], hots: b}')).to.deep.equal([
-      '1:14 hypervisor.host: is not a text (write a text)',
+      '1:14 hypervisor.host: is not a string (write a string)',
       '1:25 hypervisor.hots: is not a known key (did you mean host?)',
     ])
     expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under services')

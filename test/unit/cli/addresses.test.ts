@@ -29,7 +29,7 @@ describe('addresses in a list', () => {
 
   it('say why some are missing, and name three guests at most', async () => {
     const first = 'g1 (its guest agent is not enabled)'
-    const three = `${first}, g2 (its guest agent does not answer), g3 (it is busy)`
+    const three = `${first}, g2 (its guest agent does not respond), g3 (it is busy)`
     expect(await noted(1)).to.deep.equal([])
     expect(await noted(2)).to.deep.equal([`the addresses of 1 running VM are not known: ${first}`])
     expect(await noted(4, 'lxc')).to.deep.equal([`the addresses of 3 running containers are not known: ${three}`])

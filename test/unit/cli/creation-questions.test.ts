@@ -184,12 +184,12 @@ describe('the questions about a new guest', () => {
   })
 
   const checks: readonly [key: string, good: readonly string[], bad: readonly string[], message: string][] = [
-    ['--cores', ['1', '128'], ['0', '129', '1.5', 'x'], 'a number from 1 to 128'],
+    ['--cores', ['1', '128'], ['0', '129', '1.5', 'x'], 'enter a number from 1 to 128'],
     [
       ...(['--ip', ['dhcp', '192.0.2.1/32', '192.0.2.1/0']] as const),
-      ...([['192.0.2.1', '192.0.2.1/33', '192.0.2.1/x', 'x/24'], 'an address with its prefix, or dhcp'] as const),
+      ...([['192.0.2.1', '192.0.2.1/33', '192.0.2.1/x', 'x/24'], 'enter an address with prefix, or dhcp'] as const),
     ],
-    ['--gateway', ['192.0.2.1'], ['192.0.2.1/24', 'x'], 'an IP address'],
+    ['--gateway', ['192.0.2.1'], ['192.0.2.1/24', 'x'], 'enter an IP address'],
   ]
   for (const [key, good, bad, message] of checks)
     it(`take ${good.join(' or ')} as ${key}, but not ${bad.join(' or ')}`, () => {
@@ -215,7 +215,7 @@ describe('the questions about a new guest', () => {
     expect(await sources(all)).to.deep.equal({value: 'template', text: 'Template', details: 'ready in a minute'})
     const {resources} = around()
     const bare = creationQuestions(around({resources: {...resources, guests: []}}), false)
-    expect(await sources(bare)).to.include({obstacle: 'there is none'})
+    expect(await sources(bare)).to.include({obstacle: 'no templates found'})
   })
 
   it('suggest what the template has, else the defaults of the node and the context', () => {
@@ -234,7 +234,7 @@ describe('the questions about a new guest', () => {
       (await choicesOf(one(all, '--storage'), answers)).map(({obstacle, value}) => [value, obstacle])
     expect(await storages({})).to.deep.equal([
       ['fast', undefined],
-      ['local', 'holds no VM disks'],
+      ['local', 'cannot hold VM disks'],
       ['nas', 'not active'],
     ])
     expect(await storages({'--node': ['pve1'], template: ['debian']})).to.deep.equal([

@@ -34,7 +34,7 @@ describe('the questions about a restore', () => {
     const obstacles = async (volume: string) =>
       (await choices('?way', {backup: [volume]})).map(({obstacle}) => obstacle)
     expect(await obstacles('new')).to.deep.equal([undefined, undefined])
-    expect(await obstacles('gone')).to.deep.equal([undefined, 'it does not exist any more'])
+    expect(await obstacles('gone')).to.deep.equal([undefined, 'the original no longer exists'])
     for (const flag of ['--in-place', '--stop']) {
       expect(one(flag)?.follows?.({'?way': ['in-place']})).to.deep.equal(['yes'])
       expect(one(flag)?.follows?.({'?way': ['copy']})).to.deep.equal([])

@@ -67,7 +67,7 @@ describe('texts from the web', () => {
     expect(await outcome(`${url}/no`)).to.equal('not-found: cannot read /no: server returned 404')
     expect(await outcome(`${url}/down`)).to.equal('protocol-error: cannot read /down: server returned 503')
     expect(await outcome(`${url}/long`)).to.equal('protocol-error: cannot read /long: larger than 4 MiB')
-    expect(await outcome(`${url}/other`)).to.contain('/other: server wants another protocol')
+    expect(await outcome(`${url}/other`)).to.contain('/other: the server switched to another protocol')
     expect(await outcome(`${url}/cut`)).to.match(/^unreachable: cannot read \/cut: /)
     const hurried = textFetcher({ca: trusted.cert, timeoutMs: 50})
     expect(await outcome(`${url}/late`, hurried)).to.equal('unreachable: cannot read /late: timed out')

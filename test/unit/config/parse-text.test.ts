@@ -142,7 +142,7 @@ machineClasses:
       '1:1 currentContxt is not a known key | did you mean currentContext?',
       '4:40 contexts.lab.endpoints[1] is not a valid URL | use e.g. https://pve1.lan:8006',
       '5:5 contexts.lab.fingerprnt is not a known key | did you mean fingerprint?',
-      '6:5 contexts.lab.caFile is not a text | write a text',
+      '6:5 contexts.lab.caFile is not a string | write a string',
       '7:13 contexts.lab.token.id is not a valid token ID | use the form user@realm!name',
       '7:35 contexts.lab.token.secretComand is not a known key | did you mean secretCommand?',
       '8:16 contexts.lab.defaults.cores is not a whole number | write a whole number',
@@ -159,7 +159,7 @@ machineClasses:
       '16:22 contexts.y.fingerprint is not a SHA-256 fingerprint | use 32 hex bytes, AA:BB:…; homelab auth login shows them',
       '16:39 contexts.y.user cannot be used with token | keep one of them',
       '16:50 contexts.y.token has no secret | add one of secret, secretFile, secretEnv, secretCommand',
-      '18:8 machineClasses.cp.template is not a text | write a text',
+      '18:8 machineClasses.cp.template is not a string | write a string',
       '18:21 machineClasses.cp.tags is not a list | write a list',
     ])
   })

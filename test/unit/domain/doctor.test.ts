@@ -151,8 +151,8 @@ describe('doctor: nodes', () => {
       ['pve4: clock is 7s ahead of pve2', 'pve5: clock is 8s ahead of pve2'],
     ],
     [[299], []],
-    [[400], ['pve1: clock is 6m 40s ahead of this computer']],
-    [[400, 400], ['this computer: clock is 6m 40s behind the nodes']],
+    [[400], ['pve1: clock is 6m 40s ahead of this machine']],
+    [[400, 400], ['this machine: clock is 6m 40s behind the nodes']],
     [[], []],
   ] as const) {
     it(`have the same time: ${offsets.join(', ') || 'none'}`, () => {

@@ -14,7 +14,7 @@ describe('a requested disk', () => {
     ['unused0,ssd', {action: 'attach'}, 'qemu', 'volume fast:v1'],
     ['nas:v9', {action: 'attach'}, 'qemu', 'volume nas:v9'],
     ['fast:32GiB', {action: 'attach'}, 'qemu', '"fast:32GiB" is not a volume'],
-    ['unused1', {action: 'attach'}, 'qemu', 'Unused are: unused0, unused2'],
+    ['unused1', {action: 'attach'}, 'qemu', 'Unused disks: unused0, unused2'],
     ['nas:import/a.qcow2,ssd', {action: 'import'}, 'qemu', 'import without a storage'],
     ['nas:import/a.qcow2', {action: 'import', storage: 'fast'}, 'qemu', 'import on fast'],
     ['fast:8GiB', {mount: '/data'}, 'lxc', 'new on fast at /data'],

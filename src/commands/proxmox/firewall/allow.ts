@@ -44,31 +44,26 @@ export default class FirewallAllow extends UndoableCommand {
       carryOut(this, guarded, flags, {
         planned: (preview) =>
           [
-            preview.changed ? `would allow ${rule}` : `${rule} is allowed already`,
-            ...(missing.length === 0 ? [] : [enable ? 'and switch on:' : 'not in effect, because', ...gaps(preview)]),
+            preview.changed ? `would allow ${rule}` : `${rule} is already allowed`,
+            ...(missing.length === 0 ? [] : [enable ? 'and enable:' : 'not in effect, because', ...gaps(preview)]),
           ].join('\n'),
         done: (done) =>
           [
             `${rule} allowed${done.effective ? '' : ', but not in effect yet:'}`,
             ...gaps(done),
-            ...(done.effective ? [] : ['To switch all of this on: add --enable']),
+            ...(done.effective ? [] : ['To enable all of these, add --enable']),
           ].join('\n'),
         ...(plan.destructive && {
           question:
             [
-              `Switch on the firewall? ${guest} then gets only what rules allow`,
+              `Enable the firewall? ${guest} will accept only traffic that its rules allow`,
               ...(affectsNodes ? ['nodes accept logins only from their own network'] : []),
             ].join(', and ') + '.',
         }),
       })
     if (!affectsNodes || flags.yes === true || flags['dry-run'] === true) return make(plan)
-    const remains = 'The rule is kept, and has no effect while the firewall of the cluster is off'
+    const remains = 'The rule is kept, but has no effect while the cluster firewall is disabled'
     const targets = [{kind: 'firewall', id: 'cluster', keys: ['enable']}]
-    return this.keepOrUndo(
-      {title: 'switch on the firewall of the cluster', targets, isAtomic: true},
-      plan,
-      make,
-      remains,
-    )
+    return this.keepOrUndo({title: 'enable the cluster firewall', targets, isAtomic: true}, plan, make, remains)
   }
 }

@@ -13,27 +13,27 @@ import {BackupJobService} from '../../../services/job/jobs.js'
 const DEFAULTS = {mode: 'snapshot', compress: 'zstd', notesTemplate: '{{guestname}}'} as const
 
 const SCHEDULES = [
-  {value: '02:00', text: 'Every night at 2'},
-  {value: 'sat 03:00', text: 'Saturdays at 3 in the morning'},
+  {value: '02:00', text: 'Every night at 02:00'},
+  {value: 'sat 03:00', text: 'Saturdays at 03:00'},
   {value: '0/6:00', text: 'Every 6 hours'},
 ]
 const RETENTIONS = [
   {value: 'keep-daily=7,keep-weekly=4', text: '7 daily and 4 weekly'},
   {value: 'keep-daily=14,keep-weekly=8,keep-monthly=12', text: '14 daily, 8 weekly and 12 monthly'},
   {value: 'keep-last=3', text: 'The last 3'},
-  {value: '', text: 'As the storage says'},
+  {value: '', text: "The storage's retention policy"},
 ]
 const guestQuestions: readonly Question[] = [
   {
     key: '?guests',
-    ask: 'Which guests are backed up?',
+    ask: 'Which guests should be backed up?',
     choices: () => [
-      {value: 'all', text: 'All, also future ones'},
+      {value: 'all', text: 'All, including new guests'},
       {value: 'some', text: 'Some'},
     ],
   },
   {key: '--all', follows: (answers) => (answers['?guests']?.[0] === 'all' ? ['yes'] : [])},
-  {key: 'guest', ask: 'Which ones?', when: (answers) => answers['?guests']?.[0] === 'some', isMany: true},
+  {key: 'guest', ask: 'Select the guests:', when: (answers) => answers['?guests']?.[0] === 'some', isMany: true},
 ]
 
 export default class JobCreate extends BaseCommand {
@@ -70,8 +70,8 @@ The command warns you if a selected guest is on a node that cannot access the st
     const questions: readonly Question[] = [
       ...(isSelected ? [] : guestQuestions),
       {key: '--schedule', ask: 'When?', choices: () => SCHEDULES},
-      {key: '--storage', ask: 'On which storage?', choices: () => [...able].map((value) => ({value, text: value}))},
-      {key: '--keep', ask: 'Which backups are kept?', choices: () => RETENTIONS},
+      {key: '--storage', ask: 'Which storage?', choices: () => [...able].map((value) => ({value, text: value}))},
+      {key: '--keep', ask: 'Which backups should be kept?', choices: () => RETENTIONS},
     ]
     return questions.filter(({key}) => flags[key.slice(2)] === undefined || flags[key.slice(2)] === false)
   }

@@ -47,7 +47,7 @@ The exit code is 6 if someone else changes the job at the same time.`
     const [id = '', ...guests] = argv as string[]
     const {add, remove} = flags
     if (guests.length > 0 && (add ?? remove) !== undefined) {
-      this.fail('usage', 'cannot replace the list of guests and change it at once', {
+      this.fail('usage', 'cannot combine a new list of guests with --add or --remove', {
         hint: 'Name guests after the id, or use --add and --remove',
       })
     }

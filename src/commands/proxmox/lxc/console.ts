@@ -16,5 +16,5 @@ export default class LxcConsole extends GuestConsoleCommand {
     },
   ]
 
-  protected override readonly advice = 'Press Enter if nothing shows'
+  protected override readonly advice = 'Press Enter if the screen stays empty'
 }

@@ -6,7 +6,7 @@ export default class LxcSuspend extends UnavailableCommand {
   static override examples = ['<%= config.bin %> <%= command.id %> dns']
 
   protected readonly why =
-    'containers cannot be suspended and resumed: Proxmox VE has the calls, but its checkpoints fail in every release so far'
+    'containers cannot be suspended and resumed: Proxmox VE offers the API, but container checkpoints fail in every release so far'
 
   protected readonly instead = 'Shut it down instead: homelab proxmox lxc shutdown NAME'
 }

@@ -64,14 +64,14 @@ export default class NodeDrain extends NodeMoveCommand {
     )
     if (flags['dry-run'] && file !== undefined) {
       this.unwrap(writeDrainPlan(this.runtime, file, plan.preview, this.runtime.now().toString(36)))
-      this.note(`plan saved to ${file}; to carry it out: homelab proxmox node drain ${node} --plan ${file}`)
+      this.note(`plan saved to ${file}; to run it: homelab proxmox node drain ${node} --plan ${file}`)
     }
 
     if (plan.changes && !flags.yes && !flags['dry-run'] && !this.prompt.possible) this.note(planText(plan.preview))
     return carryOut(this, plan, flags, {
       planned: planText,
       done: doneText,
-      // Only people are asked. Scripts need no --yes, because `node return` undoes a drain.
+      // Prompt only in a terminal. Scripts need no --yes, because `node return` undoes a drain.
       ...(this.prompt.possible && {question: `Drain ${node}?`}),
     })
   }

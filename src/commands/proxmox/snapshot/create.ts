@@ -71,7 +71,7 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
     const [word = ''] = this.words
     if (this.#namedByWord && (await (await this.use(GuestService)).find(undefined, word)).isOk()) {
       this.fail('usage', `"${word}" is a guest: do you want to snapshot it, or use it as the snapshot name?`, {
-        hint: `If the guest is meant, give the snapshot's name with --name; if the name is meant: --name ${word}`,
+        hint: `To snapshot that guest, pass the snapshot name with --name. To use it as the name: --name ${word}`,
         details: {field: 'name', value: word},
       })
     }

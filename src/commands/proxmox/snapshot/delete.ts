@@ -40,12 +40,12 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     const names = isSelection(flags) ? [] : typed.slice(0, 1)
     const words = typed.slice(names.length)
     if (words.length > 0) return {names, words, flags}
-    return this.fail('usage', 'no snapshot named', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
+    return this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
   }
 
   protected override async prepare(_guests: readonly Guest[], flags: DeleteFlags): Promise<void> {
     if (!flags.wait && this.words.length > 1) {
-      this.fail('usage', 'several snapshots are deleted one after the other, which needs waiting', {
+      this.fail('usage', '--no-wait works for only one snapshot, because snapshots are deleted one at a time', {
         hint: 'Leave out --no-wait, or name one snapshot',
       })
     }

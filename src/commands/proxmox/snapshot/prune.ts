@@ -76,11 +76,13 @@ The command always lists the snapshots before deleting them.`
   #wishFrom(flags: PruneFlags): PruneRequest {
     const {any, 'older-than': olderThanMs, 'time-zone': zone} = flags
     if (zone !== undefined && !isTimeZone(zone))
-      this.fail('usage', `--time-zone: "${zone}" is not known`, {hint: 'Write it like Europe/Berlin or UTC'})
+      this.fail('usage', `--time-zone: "${zone}" is not a known time zone`, {
+        hint: 'Use a name such as Europe/Berlin or UTC',
+      })
     const keep = retentionOf(flags)
     if (keep === undefined && olderThanMs === undefined) {
       this.fail('usage', 'missing retention policy', {
-        hint: 'Give --keep-last, --keep-daily and the like, or --older-than',
+        hint: 'Add --older-than, or a rule such as --keep-last or --keep-daily',
       })
     }
 

@@ -66,7 +66,11 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
     const hint = selection
       ? 'Write: snapshot rollback -l key=value SNAPSHOT'
       : 'Write: snapshot rollback GUEST SNAPSHOT'
-    return this.fail('usage', words.length === 0 ? 'no snapshot named' : 'one snapshot at a time', {hint})
+    return this.fail(
+      'usage',
+      words.length === 0 ? 'missing snapshot name' : 'cannot roll back to more than one snapshot',
+      {hint},
+    )
   }
 
   protected async plan(guest: Guest, {start}: RollbackFlags) {
@@ -76,7 +80,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
   protected override planned(guest: Guest, {createdAt, snapshot, start}: RollbackPreview): string {
     const date = createdAt === undefined ? '' : ` (${asTime(createdAt)})`
     const after = start ? 'running' : 'stopped'
-    return `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it is ${after} afterwards`
+    return `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
   }
 
   protected override async question(plans: readonly GuestPlan<RollbackPreview, RolledBack>[]): Promise<void> {
@@ -88,6 +92,6 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
   }
 
   protected override sentence(changed: RolledBack): string {
-    return changed.upid ?? `${guestLabel(changed)} is back at ${changed.snapshot} and ${changed.status}`
+    return changed.upid ?? `${guestLabel(changed)} was rolled back to ${changed.snapshot} and is ${changed.status}`
   }
 }

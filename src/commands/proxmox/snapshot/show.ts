@@ -33,7 +33,7 @@ export default class SnapshotShow extends BaseCommand {
       incomplete: snapshot.snapState,
       memory: snapshot.ram ? 'saved' : undefined,
       automatic: snapshot.automatic ? 'yes' : undefined,
-      'led to': [...children, ...(isParentOfCurrent ? ['what it is now'] : [])].join(', ') || undefined,
+      'led to': [...children, ...(isParentOfCurrent ? ['the current state'] : [])].join(', ') || undefined,
       description: snapshot.description,
     })
     const text = [

@@ -25,8 +25,8 @@ ${FileDownloadCommand.description}`
   protected override async plan(service: FileDownloadService, source: string, flags: DownloadFlags) {
     if (/^https?:/i.test(source)) return super.plan(service, source, flags)
     if (flags.name !== undefined || flags.checksum !== undefined || flags['checksum-file'] !== undefined) {
-      this.fail('usage', '--name and --checksum go with an address to download from', {
-        hint: 'What the catalogue has is compared with its own checksum',
+      this.fail('usage', '--name and --checksum can only be used with a URL', {
+        hint: 'Leave them out: templates from the catalogue are verified with their published checksum',
       })
     }
 

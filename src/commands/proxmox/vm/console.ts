@@ -26,5 +26,5 @@ A serial console cannot detect your terminal size. To set the terminal size of a
     }),
   }
 
-  protected override readonly advice = 'Press Enter if nothing shows'
+  protected override readonly advice = 'Press Enter if the screen stays empty'
 }

@@ -41,7 +41,10 @@ const MEMBER_FORMAT = formatOf({
 const RULE_LIST = z.array(schemaOf(RULE_FORMAT, true))
 const MEMBER_LIST = z.array(z.union([z.string(), schemaOf(MEMBER_FORMAT, true)]))
 
-/** @param base the values of the keys that the document does not name */
+/**
+ * Converts a document to a row with API names.
+ * @param base the values of the keys that the document does not name
+ */
 function toRow(format: Format, value: FileValue, base: Row = {}): Row {
   const [desired] = desiredFrom(format, isDocument(value) ? value : {address: value})
   return rowFrom({...base, ...desired?.patch({})})

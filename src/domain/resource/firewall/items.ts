@@ -61,15 +61,17 @@ export function sortedMembers(members: readonly Row[]): Row[] {
 }
 
 /**
- * The same text for equal rules. Proxmox VE corrects the case of macros.
- * @param ignored keys that do not count
+ * Returns a canonical text, so that equal rules compare equal. Proxmox VE corrects the case of macros.
+ * @param ignored keys to leave out of the comparison
  */
 export function ruleText(rule: Row, ignored: readonly string[] = []): string {
   const entries = Object.entries(rowFrom({...rule, macro: rule['macro']?.toLowerCase()}))
   return JSON.stringify(entries.filter(([key]) => !ignored.includes(key)))
 }
 
-/** The same text for all spellings of a setting that is not an option. */
+/**
+ * Returns a canonical text for a rule list, alias, IP set or security group, so that different spellings compare equal.
+ */
 export function canonicalItem(key: string, value: Value | undefined): string {
   if (value === undefined) return ''
   const {cidr = '', comment, rows} = decodeItem(value)
@@ -92,7 +94,7 @@ export function referencesIn(key: string, value: Value | undefined): {key: strin
   })
 }
 
-/** The key under which an item is stored. Only aliases are found in any case. */
+/** Returns the key under which an item is stored. Only aliases are case-insensitive. */
 export function storedKey(settings: Settings, key: string): string | undefined {
   if (splitKey(key).type !== 'alias') return dictionary(settings)[key] === undefined ? undefined : key
   return Object.keys(settings).find((known) => known.toLowerCase() === key.toLowerCase())

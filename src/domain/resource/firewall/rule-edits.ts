@@ -9,7 +9,7 @@ export interface RuleEdit {
   readonly parameters: Row
   /** The rule that takes effect, or that stops having an effect. */
   readonly effect?: Row
-  /** The place of the rule in the wanted list, from 1. Absent for removals. */
+  /** Position of the rule in the desired list, starting at 1. Absent for removals. */
   readonly ruleNumber?: number
   /** The list just before the edit. */
   readonly expected: readonly Row[]
@@ -21,8 +21,9 @@ const IN_PLACE = ['comment', 'enable', 'log']
 const isEnabled = (rule: Row): boolean => rule['enable'] !== '0'
 
 /**
- * The requests that turn one rule list into another. Rules take effect from the top down, and are removed afterwards from the
- * bottom up. The first matching rule decides, so at every moment a packet is treated as either the old or the new list says.
+ * Returns the requests that turn one rule list into another. New rules are enabled from the top down, then old rules
+ * are removed from the bottom up. The first matching rule wins, so at every moment a packet is handled as in either the
+ * old or the new list.
  */
 export function ruleEdits(present: readonly Row[], wanted: readonly Row[]): RuleEdit[] {
   const kept = keptRules(present, wanted)
@@ -48,7 +49,7 @@ export function ruleEdits(present: readonly Row[], wanted: readonly Row[]): Rule
       place({method: 'post', position, parameters: goal, effect: goal})
       list.unshift({rule: goal, goal})
     } else {
-      // Proxmox VE inserts every rule at the top, where it must not take effect.
+      // Proxmox VE inserts every rule at the top of the list, where the rule must not take effect yet.
       const added = {rule: {...goal, enable: '0'} as Row, goal}
       place({method: 'post', position: 0, parameters: added.rule})
       list.unshift(added)

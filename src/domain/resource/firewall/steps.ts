@@ -40,7 +40,7 @@ export interface Step {
   readonly method: 'delete' | 'post' | 'put'
   readonly id: string
   readonly parameters: Parameters
-  /** The place of the rule in its list, from 1, for messages. */
+  /** Position of the rule in its list, starting at 1. Used in messages. */
   readonly ruleNumber?: number
   /** The rule list just before the request. */
   readonly expected?: readonly Row[]
@@ -53,7 +53,10 @@ type ItemStep = Omit<Step, 'key' | 'owner'>
 /** True if the firewall of the cluster is on. A value above 1 is the time at which it was switched on for a minute. */
 export const isSwitchedOn = (settings: Settings): boolean => Number(settings['enable'] ?? 0) > 0
 
-/** @param place the path of the owner's firewall */
+/**
+ * Returns the requests that apply a change to one firewall.
+ * @param place API path of the owner's firewall
+ */
 export function stepsOf({id: owner, keys, present, settings}: Change, place: Place): Step[] {
   const itemOf = (all: Settings | undefined, key: string) =>
     all?.[key] === undefined ? undefined : decodeItem(all[key])
@@ -83,7 +86,10 @@ export function inPhases(steps: readonly Step[]): Step[] {
   return steps.toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** @param isOn whether the firewall of the cluster is on at the time of the request */
+/**
+ * True if a request can block access to the nodes.
+ * @param isOn whether the cluster's firewall is on at the time of the request
+ */
 export function stepCanLockOut({effect, entry, place}: Step, isOn: boolean): boolean {
   return effect !== undefined && canLockOut(entry, place, effect.action, effect.parameters, isOn)
 }

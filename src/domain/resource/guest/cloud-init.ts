@@ -18,7 +18,7 @@ const linesOf = (value: FileValue | undefined): string[] =>
     .flatMap((item) => String(item).split('\n'))
     .filter((line) => line.trim() !== '')
 
-/** The same text for all spellings of the same keys. */
+/** Returns a canonical text, so that different spellings of the same SSH keys compare equal. */
 export function canonicalSshKeys(value: string): string {
   return encodeSshKeys(linesOf(decodeSshKeys(value))).unwrapOr(value)
 }
@@ -121,7 +121,7 @@ function addressPatch(named: Document, present: Settings): Patch {
   const merged = cloudInitValues(spec, applyPatch(present, cleared))
   if (merged.isOk()) return {...cleared, ...merged.value}
 
-  // A gateway does not fit the present address. The check against the API description reports it.
+  // The gateway does not fit the current address. The later check against the API description reports this error.
   return {
     ipconfig0: formatPropertyString(
       new Map([...first, ...Object.entries(defined({gw: spec.gateway, gw6: spec.gateway6}))]),

@@ -7,7 +7,7 @@ import type {Document} from '../resource.js'
 
 const atCreation = (description: string, {schema} = TEXT): Field => ({
   schema,
-  description: `${description} Only counts at creation.`,
+  description: `${description} Only applies at creation.`,
 })
 
 const STATE: Field = {

@@ -10,7 +10,10 @@ import {bytesOf, exactSize, mergeParts, partToFile, textOf, type Parts} from './
 
 const GIB = 2 ** 30
 
-/** LVM rounds a volume up to whole extents. A disk that is larger than wanted by less than this has the wanted size. */
+/**
+ * LVM rounds a volume up to whole extents. A disk that exceeds the desired size by less than this amount counts as
+ * correct.
+ */
 const ROUNDING_BYTES = 4 * 2 ** 20
 
 /** The names that Proxmox VE gives to the volumes of guests. */
@@ -178,7 +181,7 @@ function grownSize(present: number | undefined, wanted: number | undefined): num
   return isRounded ? present : Math.ceil(wanted / 1024) * 1024
 }
 
-/** Twenty decimals are exact for whole KiB. */
+/** Converts bytes to GiB. Twenty decimals represent any whole number of KiB exactly. */
 function gibibytes(bytes: number | undefined): string {
   return bytes === undefined ? '' : (bytes / GIB).toFixed(20).replace(/\.?0+$/, '')
 }

@@ -103,7 +103,7 @@ const NESTING: Field = {
 
 const ROOTFS: Field = {
   schema: z.union([SLOT, z.string()]),
-  description: 'The root disk, e.g. {storage: local-lvm, size: 8GiB}. A text only counts at creation.',
+  description: 'The root disk, e.g. {storage: local-lvm, size: 8GiB}. A text only applies at creation.',
   toFile: (key, value) => (key === 'rootfs' ? diskToFile('lxc', key, value) : undefined),
   toApi: (named, {rootfs}) => (isDocument(named) ? {rootfs: diskToApi('lxc', 'rootfs', named, rootfs)} : {}),
 }
@@ -149,13 +149,13 @@ function vmFields(): Dictionary<Field> {
     disks: disksField(
       'qemu',
       SLOTS,
-      'Disks and drives by slot, e.g. scsi0: {storage: local-lvm, size: 40GiB, ssd: true}. ISO images and devices have "volume", the cloud-init drive has "cloudInit: true". null detaches a disk. A text or list only counts at creation.',
+      'Disks and drives by slot, e.g. scsi0: {storage: local-lvm, size: 40GiB, ssd: true}. ISO images and devices have "volume", the cloud-init drive has "cloudInit: true". null detaches a disk. A text or list only applies at creation.',
     ),
     diskSize: diskSizeField('qemu', 'Size of the boot disk, e.g. 40GiB, unless its slot under disks has a size.'),
     bridge: firstNetField('qemu', 'bridge', TEXT.schema, 'Bridge of net0. With nets, the default for new interfaces.'),
     nets: netsField(
       'qemu',
-      'Network interfaces by slot, e.g. net0: {model: virtio, bridge: vmbr0, vlan: 20}. A text or list only counts at creation.',
+      'Network interfaces by slot, e.g. net0: {model: virtio, bridge: vmbr0, vlan: 20}. A text or list only applies at creation.',
     ),
     cloudInit: CLOUD_INIT,
   }
@@ -174,7 +174,7 @@ function containerFields(): Dictionary<Field> {
     mounts: disksField(
       'lxc',
       SLOTS,
-      'Mount points by slot, e.g. mp0: {storage: local-lvm, size: 32GiB, mp: /data, backup: true}. A bind mount has its path as "volume". null detaches a mount point. A text or list only counts at creation.',
+      'Mount points by slot, e.g. mp0: {storage: local-lvm, size: 32GiB, mp: /data, backup: true}. A bind mount has its path as "volume". null detaches a mount point. A text or list only applies at creation.',
     ),
     bridge: net('bridge', 'Bridge of net0. With nets, the default for new interfaces.'),
     vlan: net('vlan', 'VLAN tag of net0.'),
@@ -186,7 +186,7 @@ function containerFields(): Dictionary<Field> {
     firewall: net('firewall', 'true or false enables or disables the firewall on net0.', FLAG),
     nets: netsField(
       'lxc',
-      'Network interfaces by slot, e.g. net0: {bridge: vmbr0, ip: dhcp}. A text or list only counts at creation.',
+      'Network interfaces by slot, e.g. net0: {bridge: vmbr0, ip: dhcp}. A text or list only applies at creation.',
     ),
     dns: settingField('nameserver', listType(' '), "DNS servers to use instead of the node's."),
     searchDomain: settingField('searchdomain', TEXT, 'DNS search domain.'),

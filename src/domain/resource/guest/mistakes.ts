@@ -16,7 +16,7 @@ const GENERATED =
 const NOT_SETTINGS =
   /^(?:archive|background_delay|cdrom|delete|force|import-working-storage|node|restore|revert|skiplock|state|template|vmid)$/
 
-/** Parts that an existing device cannot do without. */
+/** Properties that an existing device requires, and that therefore cannot be removed. */
 const REQUIRED_PARTS = /^(?:hwaddr|mac|macaddr|model|mp|name|size|storage|volume)$/
 
 export const isGenerated = (key: string): boolean => GENERATED.test(key)

@@ -33,7 +33,7 @@ export function exactSize(bytes: number): string {
   return bytes === 0 ? '0' : `${proxmoxSize(bytes)}iB`
 }
 
-/** MiB in the API. `off` is the usual word for a balloon of 0. */
+/** A memory size, which the API stores in MiB. `off` stands for a balloon size of 0. */
 export const MEMORY: ValueType = {
   schema: textWhere(
     (text) => text === 'off' || Number.isInteger((bytesOf(text, 'MiB') ?? 0.5) / MIB),

@@ -11,12 +11,15 @@ export interface Step {
 /** The settings that list other interfaces. */
 export const PORT_KEYS: readonly string[] = ['bridge_ports', 'slaves', 'ovs_ports', 'ovs_bonds']
 
-/** A node has one gateway for each family, a bridge port has no address, and a primary must be a member of its bond. */
+/**
+ * Settings that can conflict between interfaces: a node has one gateway per address family, a bridge port has no
+ * address, and a bond's primary must be one of its members.
+ */
 const EXCLUSIVE_KEYS = ['gateway', 'gateway6', 'cidr', 'cidr6', 'bond-primary']
 
 const DEFAULT_MTU = 1500
 
-/** `pve1/vmbr0` -> `vmbr0` */
+/** Returns the interface name in a resource ID: `pve1/vmbr0` -> `vmbr0`. */
 export const interfaceName = (id: string): string => id.slice(id.indexOf('/') + 1)
 
 /** The VLAN settings that follow from a name such as `vmbr0.20` or `vlan20`. */
@@ -61,7 +64,7 @@ function levelOf(name: string, all: ReadonlyMap<string, Settings>, above: readon
   return 1 + Math.max(0, ...below.map((other) => levelOf(other, all, [...above, name])))
 }
 
-/** The part of a change that takes something away. */
+/** Returns the part of a change that releases ports, addresses or gateways for other interfaces. */
 function releaseOf({action, keys, present, settings}: Change, deleted: readonly string[]): Patch {
   const before = present?.settings ?? {}
   const after = action === 'delete' ? {} : settings

@@ -9,7 +9,7 @@ interface Objection {
   readonly key?: string
 }
 
-/** Keys of an answer that the server computes. */
+/** Keys of an API response that the server computes. */
 export const DERIVED_KEYS: readonly string[] = [
   'address',
   'address6',
@@ -70,7 +70,7 @@ export function interfaceObjections(
   return [...ofKeys, ...(action === 'update' ? losses(change) : [])]
 }
 
-/** `pve1/vmbr0` -> `pve1` */
+/** Returns the node in a resource ID: `pve1/vmbr0` -> `pve1`. */
 export const nodeOf = (id: string): string => id.slice(0, id.indexOf('/'))
 
 /** The interfaces that must exist for this one. */
@@ -113,7 +113,10 @@ function keyFailure(
   return undefined
 }
 
-/** Each update resets the methods, and drops the stanza of a family that has no address. */
+/**
+ * Reports settings that an update would silently drop. Proxmox VE resets the methods on each update, and drops the
+ * stanza of an address family without an address.
+ */
 function losses({id, keys, settings}: Change): Objection[] {
   const hasOnlyIpv6 = settings['cidr'] === undefined && settings['cidr6'] !== undefined
   const dropped = [

@@ -32,7 +32,7 @@ export function withState({planned, states}: StagedRecord, key: string, fingerpr
   return {planned, states: {...states, [key]: [...(states[key] ?? [ABSENT]), fingerprint]}}
 }
 
-/** True if no resource has a value that the run neither found nor wrote. */
+/** True if every resource is in a state that the run either found or wrote. */
 export function explains({states}: StagedRecord, now: Fingerprints): boolean {
   return [...now.keys(), ...Object.keys(states)].every((key) =>
     (states[key] ?? [ABSENT]).some((state) => state === ANY || state === (now.get(key) ?? ABSENT)),

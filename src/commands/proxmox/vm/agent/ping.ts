@@ -15,7 +15,7 @@ export default class VmAgentPing extends VmAgentCommand {
     await this.unwrap(agent.ping(vm))
     return this.present(
       {...this.about(vm), answering: true},
-      {text: `the guest agent of ${vm.name ?? vm.vmid} answers`},
+      {text: `the guest agent of ${vm.name ?? vm.vmid} responds`},
     )
   }
 }

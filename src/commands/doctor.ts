@@ -14,7 +14,7 @@ interface DoctorReport {
 }
 
 /** Maximum number of findings shown for each check, so that the report fits on a screen. */
-const MOST = 4
+const MAX_FINDINGS_PER_CHECK = 4
 const TIMEOUT_MS = 8000
 
 export default class Doctor extends BaseCommand<DoctorReport> {
@@ -53,7 +53,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     if (summary.errors > 0 || unchecked > 0) this.endWith(EXIT_CODES['check-failed'])
     const {columns, isTTY} = this.runtime.stdout
     const text = findingsText(findings, {
-      most: flags.check === undefined ? MOST : Infinity,
+      most: flags.check === undefined ? MAX_FINDINGS_PER_CHECK : Infinity,
       width: isTTY ? columns : undefined,
     })
     return this.present({findings, summary}, {text, paint: paintSeverities, rows: findings, nameKey: 'subject'})

@@ -30,12 +30,12 @@ export function resolveContext(
   }
 
   return chosen(configuration, desired).andThen((context) =>
-    context.project === true ? unmixed(context, env) : override(context, env),
+    context.project === true ? checkCredentialSource(context, env) : override(context, env),
   )
 }
 
 /** Credentials from the environment are never sent to endpoints of a project file. */
-function unmixed(context: ContextSettings, env: Environment): Result<ContextSettings, Failure> {
+function checkCredentialSource(context: ContextSettings, env: Environment): Result<ContextSettings, Failure> {
   const mixed = ['HOMELAB_ENDPOINTS', 'HOMELAB_TOKEN_ID', 'HOMELAB_USER'].find((name) => env[name])
   if (mixed === undefined) return ok(context)
   return invalid(

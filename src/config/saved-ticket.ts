@@ -7,7 +7,7 @@ import {stateFolder, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
 
 /** Tickets expire after two hours; this leaves some time for running commands. */
-const GOOD_FOR_MS = 110 * 60_000
+const MAX_AGE_MS = 110 * 60_000
 
 /**
  * Saves the ticket of a typed password (0600), so that not every command prompts for it.
@@ -29,7 +29,7 @@ export class SavedTicket {
       const {uid} = this.environment
       if (guardFile(this.#file, uid).length + guardSecretFile(this.#file, uid).length > 0) return undefined
       const {at, ticket} = JSON.parse(fs.readFileSync(this.#file, 'utf8')) as {at: number; ticket: string}
-      return now >= at && now - at < GOOD_FOR_MS ? new Secret(ticket) : undefined
+      return now >= at && now - at < MAX_AGE_MS ? new Secret(ticket) : undefined
     } catch {
       return undefined
     }

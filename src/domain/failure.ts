@@ -70,7 +70,7 @@ export function failAsync<T = never>(...what: Parameters<typeof failure>): Resul
   return errAsync(failure(...what))
 }
 
-const UNANSWERED: ReadonlySet<FailureKind> = new Set([
+const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
   'interrupted',
   'node-offline',
   'outcome-unknown',
@@ -82,7 +82,7 @@ const UNANSWERED: ReadonlySet<FailureKind> = new Set([
 
 /** True if it is unknown whether the request was carried out, because only the reply is missing. */
 export function leavesOpen({kind}: Failure): boolean {
-  return UNANSWERED.has(kind)
+  return UNKNOWN_OUTCOME_KINDS.has(kind)
 }
 
 export function exitCodeOf(f: Failure): number {

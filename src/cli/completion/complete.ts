@@ -143,7 +143,7 @@ export function complete(
   [shell = '', ...rest]: readonly string[],
   root: string,
   folder: string,
-  patienceMs = PATIENCE_MS,
+  patienceMs = WAIT_TIMEOUT_MS,
 ): void {
   try {
     if (shell === RENEW) return renew(rest[0] ?? '', rest.slice(1), patienceMs)
@@ -160,7 +160,7 @@ export function complete(
 
 const FRESH_MS = 5000
 const OLD_MS = 10 * 60_000
-const PATIENCE_MS = 2000
+const WAIT_TIMEOUT_MS = 2000
 const RENEW = 'renew'
 
 /** Cached output of this program's list commands, one file for each. */
@@ -169,7 +169,7 @@ export class CachedNames implements Names {
     private readonly root: string,
     private readonly folder: string,
     private readonly context: string | undefined,
-    private readonly patienceMs = PATIENCE_MS,
+    private readonly patienceMs = WAIT_TIMEOUT_MS,
   ) {}
 
   rows(argv: readonly string[]): readonly Record<string, unknown>[] {

@@ -168,7 +168,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
             ...failed,
             hint: `choose another --token-name, or use the existing token: --token-id ${username}!${name}`,
           }
-        : UNANSWERED.has(failed.kind)
+        : UNKNOWN_OUTCOME_KINDS.has(failed.kind)
           ? {...failed, hint: leftToken(`${username}!${name}`)}
           : failed,
     )
@@ -185,7 +185,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
 type NewToken = Extract<NewLogin, {kind: 'token'}>
 
 /** Failures after which the token may exist anyway. */
-const UNANSWERED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unknown', 'terminated', 'timeout'])
+const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
+  'interrupted',
+  'outcome-unknown',
+  'terminated',
+  'timeout',
+])
 
 function leftToken(id: string): string {
   const [user = '', name = ''] = id.split('!')

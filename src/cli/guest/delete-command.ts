@@ -59,7 +59,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
   }
 
   protected override planned(guest: Guest, preview: DeletionPreview, flags: DeleteFlags): string {
-    return [super.planned(guest, preview, flags), ...belongings(preview, flags.purge)].join('\n')
+    return [super.planned(guest, preview, flags), ...deletedItems(preview, flags.purge)].join('\n')
   }
 
   protected override async question(
@@ -69,7 +69,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     for (const {plan, target: guest} of plans) {
       const refused = plan.isErr() ? `: will be refused, ${plan.error.message}` : ''
       this.note(`  ${guestLabel(guest)} on ${guest.node}, ${guest.status}${refused}`)
-      if (plan.isOk()) for (const line of belongings(plan.value.preview, flags.purge)) this.note(`  ${line}`)
+      if (plan.isOk()) for (const line of deletedItems(plan.value.preview, flags.purge)) this.note(`  ${line}`)
     }
 
     await this.confirmByName((what) => `Delete ${what}? This cannot be undone.`, plans)
@@ -77,7 +77,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
 }
 
 /** Lists everything that is deleted with a guest. */
-function belongings({backupJobs, disks, haState, replicationJobs}: DeletionPreview, purge: boolean): string[] {
+function deletedItems({backupJobs, disks, haState, replicationJobs}: DeletionPreview, purge: boolean): string[] {
   return [
     ...disks.map(
       ({key, sizeBytes, volume}) =>

@@ -24,7 +24,7 @@ export interface ChartStyle {
 }
 
 const GAP = '  '
-const FEWEST_CELLS = 16
+const MIN_CELLS = 16
 
 /** Prints a line for each figure: its value, and a chart with its scale if there is a history. The time axis is below all charts. */
 export function figureLines<P extends Point>(
@@ -46,9 +46,9 @@ export function figureLines<P extends Point>(
   const rest = width - widest(texts) - GAP.length
   const start = labels + nows + 2 * GAP.length
   // On a narrow terminal, each chart is below its value.
-  const isBelow = rest - start < FEWEST_CELLS
+  const isBelow = rest - start < MIN_CELLS
   const indent = isBelow ? GAP.length : start
-  const cells = Math.min(history.length, Math.max(FEWEST_CELLS, rest - indent))
+  const cells = Math.min(history.length, Math.max(MIN_CELLS, rest - indent))
   return [
     ...shown.flatMap(({values}, i) => {
       const bars = sparkline(values, {ascii, width: cells, max: scales[i] ?? 0})

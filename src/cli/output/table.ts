@@ -14,10 +14,10 @@ export interface TableOptions {
 
 const GAP = '  '
 /** Minimum width of a shortened text. */
-const SHORTEST = 12
+const MIN_WIDTH = 12
 /** Minimum width of a shortened volume name or UPID. */
-const SHORTEST_ID = 24
-const SHORTEST_TEXT = 40
+const MIN_ID_WIDTH = 24
+const MIN_TEXT_WIDTH = 40
 /** Columns that are never shortened or omitted: names, states, addresses and times. */
 const ESSENTIAL = /(^|\.)(name|vmid|status|state|outcome|ip\w*|address\w*)$/i
 const ACRONYMS: ReadonlySet<string> = new Set(['UPID', 'VMID'])
@@ -117,7 +117,7 @@ function fit<Row>(all: readonly Measured<Row>[], {maxWidth, mayDrop = true}: Tab
     const excess = shown.reduce((sum, {width}) => sum + width + GAP.length, -GAP.length) - maxWidth
     if (excess <= 0) return shown
     const id = shown.find(({column}) => column.isId === true)
-    if (id !== undefined && id.width - excess >= SHORTEST_ID)
+    if (id !== undefined && id.width - excess >= MIN_ID_WIDTH)
       return shown.map((entry) => (entry === id ? {...entry, width: entry.width - excess} : entry))
     // Numbers are never shortened, because half a number would be wrong.
     const shortened =
@@ -142,7 +142,7 @@ function shorten<Row>(
   const widths = columns.map(({width}) => width)
   for (let left = excess; left > 0; left -= 1) {
     const spare = columns.map((entry, i) =>
-      isAllowed(entry) ? (widths[i] ?? 0) - (entry.column.isText === true ? SHORTEST_TEXT : SHORTEST) : 0,
+      isAllowed(entry) ? (widths[i] ?? 0) - (entry.column.isText === true ? MIN_TEXT_WIDTH : MIN_WIDTH) : 0,
     )
     const most = Math.max(...spare)
     if (most <= 0) return undefined

@@ -38,12 +38,12 @@ export function truncateMiddle(text: string, width: number): string {
  * Characters that a terminal interprets instead of showing them: control characters, and invisible ones that e.g. change the
  * direction of writing.
  */
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu
+const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu
 
 /** Makes a text from a server or guest safe to print as one line: it can neither move the cursor nor look like other text. */
 export function printable(text: string): string {
   if (isPlain(text)) return text
-  return text.replaceAll(UNSEEN, (c) => (c === '\n' ? '\\n' : c === '\t' ? ' ' : escaped(c)))
+  return text.replaceAll(INVISIBLE, (c) => (c === '\n' ? '\\n' : c === '\t' ? ' ' : escaped(c)))
 }
 
 /** Like `printable`, but keeps line ends. */
@@ -59,7 +59,7 @@ export function printableLines(text: string): string {
  * with double quotes.
  */
 export function escapeUnseen(json: string): string {
-  return json.replaceAll(UNSEEN, (c) =>
+  return json.replaceAll(INVISIBLE, (c) =>
     c === '\n'
       ? c
       : Array.from({length: c.length}, (_, i) => `\\u${c.charCodeAt(i).toString(16).padStart(4, '0')}`).join(''),
@@ -67,7 +67,7 @@ export function escapeUnseen(json: string): string {
 }
 
 export function hasUnseen(text: string): boolean {
-  return !isPlain(text) && text.search(UNSEEN) !== -1
+  return !isPlain(text) && text.search(INVISIBLE) !== -1
 }
 
 function escaped(character: string): string {

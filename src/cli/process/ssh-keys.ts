@@ -27,7 +27,7 @@ const HOSTS = dictionary<(user: string) => string>({
   lp: (user) => `https://launchpad.net/~${user}/+sshkeys`,
 })
 const FETCH_TIMEOUT_MS = 15_000
-const LONGEST_REPLY = 256 * 1024
+const MAX_REPLY_SIZE = 256 * 1024
 const AGENT_TIMEOUT_MS = 10_000
 
 /**
@@ -97,7 +97,7 @@ export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): Result
     if (!reply.url.startsWith('https:')) throw new Error('redirects to a URL without https')
     if (!reply.ok) throw new Error(`server returned ${reply.status}`)
     const text = await reply.text()
-    if (text.length > LONGEST_REPLY) throw new Error('response too large')
+    if (text.length > MAX_REPLY_SIZE) throw new Error('response too large')
     return text
   }
 

@@ -52,7 +52,7 @@ export interface ConsoleReport {
   readonly end: ConsoleEnd
 }
 
-const LAST_WORDS: Readonly<Record<ConsoleEnd, string>> = {
+const END_MESSAGES: Readonly<Record<ConsoleEnd, string>> = {
   closed: 'ended',
   detached: 'disconnected; its programs keep running',
   'input-ended': 'disconnected at the end of the input',
@@ -86,7 +86,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
         signal: this.signal,
       }),
     )
-    this.note(`${waiting.what}: ${LAST_WORDS[end]}`)
+    this.note(`${waiting.what}: ${END_MESSAGES[end]}`)
     return this.present({console: waiting.what, end}, {text: ''})
   }
 

@@ -38,7 +38,7 @@ export function pushToContainer(
   const command = ['/bin/sh', '-c', 'cat >"$1" && wc -c <"$1"', 'sh', path]
   return run(place, path, {command, stdin: counted(), stdout: 'keep'}).andThen(({stdout}) => {
     const arrived = Number(Buffer.from(stdout).toString('utf8').trim())
-    return arrived === bytes ? okAsync(bytes) : errAsync(cutOff(place.container, path, arrived, bytes))
+    return arrived === bytes ? okAsync(bytes) : errAsync(sizeMismatch(place.container, path, arrived, bytes))
   })
 }
 
@@ -73,7 +73,7 @@ function run(
   )
 }
 
-function cutOff(container: Guest, path: string, arrived: number, bytes: number): Failure {
+function sizeMismatch(container: Guest, path: string, arrived: number, bytes: number): Failure {
   return failure('outcome-unknown', `${path} in ${guestLabel(container)} has ${arrived} bytes instead of ${bytes}`, {
     hint: 'Another program has written to it, or the connection was lost. Copy it again',
     details: {path, arrived, bytes},

@@ -54,7 +54,7 @@ export abstract class GuestFilePushCommand extends BaseCommand {
   }
 
   private pathIn(remote: string, sourceName: string | undefined): string {
-    this.unwrap(wholePath(remote))
+    this.unwrap(absolutePath(remote))
     if (!/[/\\]$/.test(remote)) return remote
     if (sourceName !== undefined) return `${remote}${sourceName}`
     this.fail('usage', `"${remote}" is a folder, and stdin has no name`, {hint: 'Use the path of a file'})
@@ -74,7 +74,7 @@ export abstract class GuestFilePullCommand extends BaseCommand {
   override async run(): Promise<object> {
     const {args, flags} = await this.parse()
     const [remote, local] = [String(args.remote), String(args.local)]
-    this.unwrap(wholePath(remote))
+    this.unwrap(absolutePath(remote))
     if (local === '-' && this.format !== 'table') {
       this.fail('usage', 'cannot print the file and JSON to stdout', {
         hint: 'leave out --json, or give a file instead of -',
@@ -94,7 +94,7 @@ export abstract class GuestFilePullCommand extends BaseCommand {
 }
 
 /** Relative paths are refused, because they would start in the agent's working folder. */
-function wholePath(path: string): Result<string, Failure> {
+function absolutePath(path: string): Result<string, Failure> {
   return /^(?:\/|[A-Za-z]:[/\\])/.test(path)
     ? ok(path)
     : fail('usage', `"${path}" is not an absolute path`, {hint: 'use e.g. /etc/hosts'})

@@ -11,7 +11,7 @@ export interface PromptOptions {
 }
 
 /** Minimum length of a password in Proxmox VE. */
-const SHORTEST = 5
+const MIN_PASSWORD_LENGTH = 5
 
 /** Asks questions. `flag` is the one that answers the question without a terminal, e.g. `--yes`. */
 export interface Prompt {
@@ -65,7 +65,8 @@ export function createPrompt(runtime: Runtime, options: PromptOptions): Prompt {
       ),
     newSecret: (question, flag) =>
       ask(question, flag, async ({password}, message) => {
-        const validate = (text: string) => text.length >= SHORTEST || `at least ${SHORTEST} characters`
+        const validate = (text: string) =>
+          text.length >= MIN_PASSWORD_LENGTH || `at least ${MIN_PASSWORD_LENGTH} characters`
         for (let asked = message; ; asked = `The passwords differ. ${message}`) {
           const answer = await password({message: asked, mask: false, validate}, context)
           if ((await password({message: 'Again:', mask: false}, context)) === answer) return new Secret(answer)

@@ -259,7 +259,7 @@ function containerDisks(
 
     const target = targetOf(on, storage)
     const sizeBytes = disk.sizeBytes === 0 ? unlimitedSize?.(target) : disk.sizeBytes
-    if (sizeBytes === undefined) return err(sizeless(key, volume))
+    if (sizeBytes === undefined) return err(unknownSize(key, volume))
     const parts = parsePropertyString(values[key] ?? '', {defaultKey: 'volume'})
     const rest = [...parts].filter(([name]) => name !== 'volume' && name !== 'size')
     // The server rounds down to MiB, and ten decimals express every number of MiB exactly.
@@ -347,7 +347,7 @@ function memoryOf(values: Readonly<Record<string, string>>): number {
   return (Number.isNaN(mib) ? 512 : mib) * MIB
 }
 
-function sizeless(key: string, volume: string): Failure {
+function unknownSize(key: string, volume: string): Failure {
   return failure('refused', `unknown size of ${key} (${volume}) in the backup`, {
     hint: 'Restore the container on the node, where you can set the size: pct restore',
     details: {reason: 'no-size', key, volume},

@@ -22,11 +22,11 @@ export interface CloneQuestion {
  * nothing prevents it.
  */
 export function cloneObstacle(question: CloneQuestion, resources: ClusterResources): Failure | undefined {
-  return aboutManner(question) ?? aboutSource(question, resources) ?? aboutPlace(question, resources)
+  return cloneModeObstacle(question) ?? sourceObstacle(question, resources) ?? targetObstacle(question, resources)
 }
 
 /** Checks the kind of clone: linked or full, of the current state or of a snapshot. */
-function aboutManner({config, linked, snapshot, source, storage}: CloneQuestion): Failure | undefined {
+function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneQuestion): Failure | undefined {
   const label = guestLabel(source)
   const tool = topicOf(source.type)
   if (linked && !source.template) {
@@ -72,7 +72,7 @@ function aboutManner({config, linked, snapshot, source, storage}: CloneQuestion)
   return undefined
 }
 
-function aboutSource({config, source}: CloneQuestion, {nodes}: ClusterResources): Failure | undefined {
+function sourceObstacle({config, source}: CloneQuestion, {nodes}: ClusterResources): Failure | undefined {
   const label = guestLabel(source)
   const node = nodes.find((entry) => entry.node === source.node)
   if (node?.status === 'offline') {
@@ -107,7 +107,7 @@ function aboutSource({config, source}: CloneQuestion, {nodes}: ClusterResources)
  * Checks the target node and storage. Proxmox VE clones to another node only if both nodes can access the storage. A
  * VM's disks must already be on shared storage, regardless of `--storage`.
  */
-function aboutPlace(question: CloneQuestion, {nodes, storages}: ClusterResources): Failure | undefined {
+function targetObstacle(question: CloneQuestion, {nodes, storages}: ClusterResources): Failure | undefined {
   const {config, source, storage, target = source.node} = question
   const label = guestLabel(source)
   const node = nodes.find((entry) => entry.node === target)

@@ -12,7 +12,7 @@ import {parsePropertyString, formatPropertyString} from '../text/property-string
 import type {Secret} from '../text/secret.js'
 
 /** The maximum number of mount points and NICs of a container. */
-const MOST = {mp: 256, net: 32}
+const MAX_DEVICES = {mp: 256, net: 32}
 
 /** What to change in the clone of a container. */
 export interface ContainerChanges {
@@ -130,10 +130,10 @@ function freeName(names: ReadonlySet<string>): string {
 }
 
 function freeKeys(kind: 'mp' | 'net', count: number, taken: ReadonlySet<string>): Result<string[], Failure> {
-  const free = Array.from({length: MOST[kind]}, (_, index) => `${kind}${index}`).filter((key) => !taken.has(key))
+  const free = Array.from({length: MAX_DEVICES[kind]}, (_, index) => `${kind}${index}`).filter((key) => !taken.has(key))
   return free.length >= count
     ? ok(free.slice(0, count))
-    : fail('usage', `a container has at most ${MOST[kind]} ${kind === 'mp' ? 'mount points' : 'NICs'}`, {
+    : fail('usage', `a container has at most ${MAX_DEVICES[kind]} ${kind === 'mp' ? 'mount points' : 'NICs'}`, {
         hint: `Use fewer with --${kind === 'mp' ? 'mount' : 'net'}`,
       })
 }

@@ -155,7 +155,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   if (placed.isErr()) return err(placed.error)
   add(Object.fromEntries(placed.value))
 
-  const desired = hardware.boot ?? usualBoot(source, disks.value[0]?.[0], cdrom, placed.value[0]?.[0])
+  const desired = hardware.boot ?? defaultBootOrder(source, disks.value[0]?.[0], cdrom, placed.value[0]?.[0])
   const boot = desired.length === 0 ? ok(undefined) : bootOrder(desired, keys)
   return boot.map((order) => ({
     name,
@@ -183,7 +183,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 }
 
 /** The default boot order: the disk, then the ISO image, or the network for a VM without an installation medium. */
-function usualBoot(
+function defaultBootOrder(
   source: NewVmSource,
   disk: string | undefined,
   cdrom: string | undefined,

@@ -78,7 +78,7 @@ const CONTAINER_DISK: OptionGrammar = {
 }
 
 /** Options that a bus does not support, because they are missing in its schema. */
-const NOT_ON = dictionary<readonly string[]>({
+const UNSUPPORTED_OPTIONS = dictionary<readonly string[]>({
   ide: ['iothread', 'queues', 'ro'],
   sata: ['iothread', 'queues', 'ro'],
   scsi: [],
@@ -166,7 +166,7 @@ function checkSlot(
 
 /** Fails with `usage` for an option that the bus does not support, e.g. `ssd` on `virtio`. */
 export function checkBus(bus: string, options: ReadonlyMap<string, string>, what: string): Result<void, Failure> {
-  const wrong = (NOT_ON[bus] ?? []).find((option) => options.has(option))
+  const wrong = (UNSUPPORTED_OPTIONS[bus] ?? []).find((option) => options.has(option))
   return wrong === undefined
     ? ok(undefined)
     : fail('usage', `${what}: disks on ${bus} have no option "${wrong}"`, {

@@ -126,7 +126,7 @@ export function diskWithVolume(type: GuestType, settings: GuestSettings, volume:
  */
 export function freeDiskSlot(guest: Guest, settings: GuestSettings, desired?: string): Result<string, Failure> {
   const {type} = guest
-  const bus = desired === undefined ? (type === 'qemu' ? usualBus(settings) : 'mp') : desired.replace(/\d+$/, '')
+  const bus = desired === undefined ? (type === 'qemu' ? defaultBus(settings) : 'mp') : desired.replace(/\d+$/, '')
   const count = type === 'qemu' ? (BUS_SLOTS[bus] ?? 0) : bus === 'mp' ? MOUNT_POINTS : 0
   if (count === 0 || (desired !== undefined && /\d$/.test(desired) && !isDiskKey(type, desired))) {
     return fail('usage', `invalid disk slot "${desired ?? bus}" for a ${type === 'qemu' ? 'VM' : 'container'}`, {
@@ -172,7 +172,7 @@ function taken(guest: Guest, settings: GuestSettings, slot: string): Failure {
 }
 
 /** The bus of the VM's other disks; `scsi` if there are none. */
-function usualBus(settings: GuestSettings): string {
+function defaultBus(settings: GuestSettings): string {
   const first = disksOf('qemu', settings).find(({kind}) => kind === 'disk')
   const bus = first?.key.replace(/\d+$/, '')
   return bus === undefined || bus === 'ide' ? 'scsi' : bus

@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000
 const HALF_YEAR_MS = 183 * 24 * HOUR_MS
 const WORN = 0.9
 /** Minimum disk wear for estimating the remaining lifetime. Smaller values are too imprecise. */
-const LEAST_WEAR = 0.1
+const MIN_WEAR = 0.1
 /** Temperatures in degrees Celsius that shorten the life of a disk. */
 const HOT = {hdd: 55, other: 70}
 
@@ -20,7 +20,7 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
     const about = {subject, fix: proxmox('node', 'disk', 'list', node)}
     // Assumes that wear grows in proportion to the power-on hours.
     const leftMs =
-      wearFraction < LEAST_WEAR ? Infinity : ((hours ?? Infinity) * HOUR_MS * (1 - wearFraction)) / wearFraction
+      wearFraction < MIN_WEAR ? Infinity : ((hours ?? Infinity) * HOUR_MS * (1 - wearFraction)) / wearFraction
     const end = new Date(nowMs + leftMs)
     const forecast = Number.isNaN(end.getTime()) ? '' : `, worn out in about ${monthOf(end)}`
     const isHot = celsius >= (disk.type === 'hdd' ? HOT.hdd : HOT.other)

@@ -115,7 +115,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
       subject: node,
       message: `clock is ${apart(offset - right.offset)} ${right.node}`,
       evidence,
-      fix: restartOfChrony(node),
+      fix: chronyRestartCommand(node),
     }))
   if (Math.abs(right.offset) * 1000 <= CLOCK_TOLERANCE_MS) return []
   // If several nodes agree, their time is taken as correct.
@@ -126,7 +126,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
           subject: right.node,
           message: `clock is ${apart(right.offset)} this machine`,
           evidence,
-          fix: restartOfChrony(right.node),
+          fix: chronyRestartCommand(right.node),
         },
       ]
     : [{severity: 'warning', subject: 'this machine', message: `clock is ${apart(-right.offset)} the nodes`, evidence}]
@@ -137,7 +137,7 @@ function apart(seconds: number): string {
 }
 
 /** Returns the command that restarts chrony. Chrony steps the clock at startup, but only slews it afterwards. */
-function restartOfChrony(node: string): string {
+function chronyRestartCommand(node: string): string {
   return proxmox('api', 'post', `/nodes/${node}/services/chrony/restart`, '--wait')
 }
 

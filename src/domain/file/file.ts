@@ -54,7 +54,7 @@ export const FILE_KINDS: Readonly<Record<FileContent, Kind>> = {
   },
 }
 
-const LONGEST = 255
+const MAX_NAME_LENGTH = 255
 
 /** The name that the server uses: without folders, and with `_` for special characters. */
 export function normalFileName(name: string): string {
@@ -66,10 +66,10 @@ export function storedName(content: FileContent, name: string): Result<string, F
   const {extensions, pattern, plural} = FILE_KINDS[content]
   const stored = normalFileName(name)
   const details = {field: 'name', value: name}
-  if (stored.length > LONGEST) {
+  if (stored.length > MAX_NAME_LENGTH) {
     return fail(
       'usage',
-      `the name "${stored.slice(0, 40)}…" has ${stored.length} characters; the maximum is ${LONGEST}`,
+      `the name "${stored.slice(0, 40)}…" has ${stored.length} characters; the maximum is ${MAX_NAME_LENGTH}`,
       {
         hint: 'Choose a shorter one with --name NAME',
         details,

@@ -16,7 +16,7 @@ export type ConfigValues = Readonly<Record<string, ConfigValue>>
 export const MASK = '**********'
 
 /** Keys in the reply to `GET …/config` that describe the configuration file, not the guest. */
-const ABOUT_THE_FILE = new Set(['digest', 'snapstate', 'snaptime'])
+const FILE_METADATA_KEYS = new Set(['digest', 'snapstate', 'snaptime'])
 /** Keys with values that are unique to each guest. */
 const UNIQUE = new Set(['meta', 'vmgenid'])
 
@@ -26,7 +26,7 @@ export function readConfig(type: GuestType, fields: Readonly<Record<string, unkn
   for (const key of Object.keys(fields).sort(naturalOrder)) {
     const raw = fields[key]
     const isOnlyOrigin = key === 'description' && raw !== '' && withoutOrigin(raw) === ''
-    const value = ABOUT_THE_FILE.has(key) || isOnlyOrigin ? undefined : readConfigValue(type, key, raw)
+    const value = FILE_METADATA_KEYS.has(key) || isOnlyOrigin ? undefined : readConfigValue(type, key, raw)
     if (value !== undefined) values[key] = value
   }
 

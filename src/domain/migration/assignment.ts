@@ -25,7 +25,7 @@ export function assignUnits(
 ): Assignment {
   const order = [...units].sort(byDemand)
   let best: Draft | undefined
-  for (const choose of [mostPoints, leastRoom]) {
+  for (const choose of [bestScoringNode, fullestNode]) {
     const draft = greedy(board, order, choose)
     if (best === undefined || draft.dropped.length < best.dropped.length) best = draft
     if (best.dropped.length === 0) return {...best, exhaustive: true}
@@ -33,10 +33,10 @@ export function assignUnits(
 
   const incumbent = best ?? {places: new Map<MoveUnit, number>(), dropped: []}
   const end = board.steps + budget
-  for (let drops = fewestDrops(board, order); drops < incumbent.dropped.length; drops++) {
+  for (let drops = minDrops(board, order); drops < incumbent.dropped.length; drops++) {
     const search = new Search(board, end)
     const found = search.find(order, drops)
-    if (found !== undefined) return {...polished(board, found, order), exhaustive: !search.exhausted}
+    if (found !== undefined) return {...improveScores(board, found, order), exhaustive: !search.exhausted}
     if (search.exhausted) return {...incumbent, exhaustive: false}
   }
 
@@ -61,11 +61,11 @@ function fitting(board: ClusterCapacity, unit: MoveUnit): number[] {
   return [...board.nodes.keys()].filter((node) => board.fits(unit, node))
 }
 
-function mostPoints(board: ClusterCapacity, unit: MoveUnit, nodes: readonly number[]): number | undefined {
+function bestScoringNode(board: ClusterCapacity, unit: MoveUnit, nodes: readonly number[]): number | undefined {
   return highest(nodes, (node) => board.score(unit, node).score)
 }
 
-function leastRoom(board: ClusterCapacity, _: MoveUnit, nodes: readonly number[]): number | undefined {
+function fullestNode(board: ClusterCapacity, _: MoveUnit, nodes: readonly number[]): number | undefined {
   return highest(nodes, (node) => -board.room(node))
 }
 
@@ -88,7 +88,7 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
     if (node !== undefined) {
       board.arrive(unit, node)
       places.set(unit, node)
-    } else if (!makeRoom(board, unit, places)) dropped.push(unit)
+    } else if (!placeByDisplacing(board, unit, places)) dropped.push(unit)
   }
 
   for (const [unit, node] of places) board.unarrive(unit, node)
@@ -96,13 +96,13 @@ function greedy(board: ClusterCapacity, order: readonly MoveUnit[], choose: Choi
 }
 
 /** Places a unit by moving another one that was already placed. */
-function makeRoom(board: ClusterCapacity, unit: MoveUnit, places: Map<MoveUnit, number>): boolean {
+function placeByDisplacing(board: ClusterCapacity, unit: MoveUnit, places: Map<MoveUnit, number>): boolean {
   for (const [other, node] of places) {
     if (unit.out[node] !== undefined) continue
     board.unarrive(other, node)
     if (board.fits(unit, node)) {
       board.arrive(unit, node)
-      const elsewhere = leastRoom(board, other, fitting(board, other))
+      const elsewhere = fullestNode(board, other, fitting(board, other))
       if (elsewhere !== undefined) {
         board.arrive(other, elsewhere)
         places.set(other, elsewhere)
@@ -120,8 +120,8 @@ function makeRoom(board: ClusterCapacity, unit: MoveUnit, places: Map<MoveUnit, 
 }
 
 /** The minimum number of units to drop, because the memory of all nodes together is too small. */
-function fewestDrops(board: ClusterCapacity, order: readonly MoveUnit[]): number {
-  const room = totalRoom(board)
+function minDrops(board: ClusterCapacity, order: readonly MoveUnit[]): number {
+  const room = totalFreeMemory(board)
   let need = order.reduce((sum, unit) => sum + unit.memoryBytes, 0)
   let drops = 0
   for (const unit of order) {
@@ -133,7 +133,7 @@ function fewestDrops(board: ClusterCapacity, order: readonly MoveUnit[]): number
   return drops
 }
 
-function totalRoom(board: ClusterCapacity): number {
+function totalFreeMemory(board: ClusterCapacity): number {
   return [...board.nodes.keys()].reduce((sum, node) => sum + Math.max(0, board.room(node)), 0)
 }
 
@@ -166,7 +166,7 @@ class Search {
 
     // `rest` is sorted by size. At best, the largest units are dropped.
     const least = rest.slice(drops).reduce((sum, unit) => sum + unit.memoryBytes, 0)
-    if (least > totalRoom(board)) return false
+    if (least > totalFreeMemory(board)) return false
     let tightest: {unit: MoveUnit; nodes: readonly number[]} | undefined
     for (const unit of rest) {
       const nodes = fitting(board, unit)
@@ -194,13 +194,13 @@ class Search {
 }
 
 /** Moves units to nodes with better scores, because the packing does not have to be as tight as possible. */
-function polished(board: ClusterCapacity, {dropped, places}: Draft, order: readonly MoveUnit[]): Draft {
+function improveScores(board: ClusterCapacity, {dropped, places}: Draft, order: readonly MoveUnit[]): Draft {
   for (const [unit, node] of places) board.arrive(unit, node)
   for (const unit of order) {
     const node = places.get(unit)
     if (node === undefined) continue
     board.unarrive(unit, node)
-    const better = mostPoints(board, unit, fitting(board, unit)) ?? node
+    const better = bestScoringNode(board, unit, fitting(board, unit)) ?? node
     board.arrive(unit, better)
     places.set(unit, better)
   }

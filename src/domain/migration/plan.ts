@@ -96,7 +96,7 @@ export function planMoves(facts: PlacementFacts, options: MoveOptions): MovePlan
   const {blocked: whenBlocked, budget, policy, stopped} = options
   const leaving = new Set(options.leaving)
   const board = new ClusterCapacity(facts, policy, leaving)
-  const {groups, staying} = whoLeaves(facts, leaving, stopped)
+  const {groups, staying} = splitLeaving(facts, leaving, stopped)
   const blocked: BlockedGuest[] = []
   const units: MoveUnit[] = []
   for (const {guests, stays} of groups) {
@@ -168,7 +168,7 @@ function withObstacle({reason, vmid}: BlockedGuest, held: ReadonlyMap<number, st
  * Splits guests into groups that leave and guests that stay. If HA keeps guests together and one of them moves, all of
  * them move, even stopped ones.
  */
-function whoLeaves(
+function splitLeaving(
   facts: PlacementFacts,
   leaving: ReadonlySet<string>,
   stopped: 'move' | 'stay',

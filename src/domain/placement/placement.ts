@@ -98,7 +98,7 @@ function typeOf({copies}: CloneRequirements): GuestType {
 }
 
 /** The template and the storage for a clone on `node`, or why it cannot run there. */
-function judgeClone(
+function evaluateCloneNode(
   node: string,
   requirements: CloneRequirements,
   resources: ClusterResources,
@@ -121,7 +121,7 @@ function judgeClone(
 
 /** Ranks the nodes that can take a clone, the best first; see `rankNodes`. */
 export function placeClone(requirements: CloneRequirements, resources: ClusterResources): Placement {
-  return rankNodes(requirements, resources, (node) => judgeClone(node, requirements, resources))
+  return rankNodes(requirements, resources, (node) => evaluateCloneNode(node, requirements, resources))
 }
 
 /**
@@ -137,7 +137,7 @@ export function rankNodes<Extra extends object>(
   const {memoryCeiling = PLACEMENT_POLICY.memoryCeiling, name, refused, tags = [], vmidsOn} = requirements
   const board = new ClusterCapacity({...resources, rules: NO_HA_RULES}, {...PLACEMENT_POLICY, memoryCeiling})
   const newcomer: PlacementGuest = {
-    ...NEWCOMER,
+    ...NEW_GUEST,
     tags,
     ...(name !== undefined && {name}),
     ...(requirements.memoryBytes !== undefined && {memoryBytes: requirements.memoryBytes}),
@@ -148,7 +148,7 @@ export function rankNodes<Extra extends object>(
   const candidates: (Extra & NodeCandidate)[] = []
   const rejected: Rejection[] = []
   for (const [number, node] of board.nodes.entries()) {
-    const verdict = unit.out[number] ?? refused.get(node) ?? rivalOn(node, requirements, likes) ?? judge(node)
+    const verdict = unit.out[number] ?? refused.get(node) ?? spreadObstacle(node, requirements, likes) ?? judge(node)
     if (typeof verdict === 'string') {
       rejected.push({node, reason: verdict})
       continue
@@ -182,7 +182,7 @@ export function rankNodes<Extra extends object>(
 }
 
 /** A running guest without requirements, the basis of every new guest. */
-const NEWCOMER = {
+const NEW_GUEST = {
   vmid: 0,
   type: 'qemu',
   node: '',
@@ -192,10 +192,10 @@ const NEWCOMER = {
   needs: {disks: [], bridges: [], devices: [], pins: []},
 } as const satisfies PlacementGuest
 
-type Likes = ReturnType<typeof likesOf<Guest>>
+type SimilarGuests = ReturnType<typeof likesOf<Guest>>
 
 /** Why a guest cannot run on a node because a similar one is already there. */
-function rivalOn(node: string, {name, spread}: NodeRequirements, likes: Likes): string | undefined {
+function spreadObstacle(node: string, {name, spread}: NodeRequirements, likes: SimilarGuests): string | undefined {
   if (spread !== true || likes === undefined || likes.group !== nameGroup(name)) return undefined
   const rival = likes.guests.find((guest) => guest.node === node)
   return rival === undefined ? undefined : `${rival.name} is already there`

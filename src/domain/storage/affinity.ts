@@ -16,13 +16,13 @@ export function describeStorage(
     entry.totalBytes === undefined || entry.usedBytes === undefined
       ? undefined
       : `${formatSize(Math.max(0, entry.totalBytes - entry.usedBytes))} free`,
-    whereabouts(entry, all),
+    sharingText(entry, all),
     content ? entry.content.join(' ') : undefined,
   ].filter((fact) => fact !== undefined && fact !== '')
   return `${entry.storage} (${facts.join(', ')})`
 }
 
-function whereabouts(entry: NodeStorage, all: readonly NodeStorage[]): string {
+function sharingText(entry: NodeStorage, all: readonly NodeStorage[]): string {
   if (!entry.shared) return `local to ${entry.node}`
   const same = new Set([entry.node, ...all.filter(({storage}) => storage === entry.storage).map(({node}) => node)])
   return same.size === 1 ? 'shared' : `shared by ${[...same].sort(naturalOrder).join(', ')}`

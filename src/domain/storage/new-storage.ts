@@ -17,7 +17,7 @@ export interface NewStorage {
 }
 
 /** Types that support the content `none`. */
-const MAY_HOLD_NOTHING: ReadonlySet<string> = new Set(['btrfs', 'dir', 'iscsi', 'pbs'])
+const ALLOWS_NO_CONTENT: ReadonlySet<string> = new Set(['btrfs', 'dir', 'iscsi', 'pbs'])
 const STORAGE_ID = /^[a-z][a-z0-9\-_.]*[a-z0-9]$/i
 const LVM_NAME = /^[a-z0-9][a-z0-9\-_.]*[a-z0-9]$/i
 const LIMITS = ['clone', 'default', 'migration', 'move', 'restore']
@@ -83,7 +83,7 @@ export function checkNewStorage(request: NewStorage): Result<NewStorage, Failure
 
   return checkStorageName(request.storage)
     .andThen(() => checkStorageValues(request.type, type, request.values))
-    .andThen((values) => keptWithoutBackups(type, values).map(() => ({...request, values})))
+    .andThen((values) => retentionWithoutBackups(type, values).map(() => ({...request, values})))
 }
 
 /** Checks and normalizes storage options. Fails with `usage` for an invalid value. */
@@ -175,7 +175,7 @@ function contentProblem(
   {content}: Pick<StorageType, 'content'>,
   desired: readonly string[],
 ): Failure | undefined {
-  const able = MAY_HOLD_NOTHING.has(name) ? [...content, 'none'] : content
+  const able = ALLOWS_NO_CONTENT.has(name) ? [...content, 'none'] : content
   const wrong = desired.find((kind) => !able.includes(kind))
   if (wrong !== undefined) {
     const near = closest(wrong, able)
@@ -198,7 +198,7 @@ function contentProblem(
 }
 
 /** A retention policy needs a storage for backups. */
-function keptWithoutBackups({content, defaultContent}: StorageType, values: StorageValues): Result<void, Failure> {
+function retentionWithoutBackups({content, defaultContent}: StorageType, values: StorageValues): Result<void, Failure> {
   const rule = ['prune-backups', 'max-protected-backups'].find((option) => values[option] !== undefined)
   const kinds = values['content'] === undefined ? defaultContent : listOf(values['content'])
   return rule === undefined || kinds.includes('backup') || !content.includes('backup')

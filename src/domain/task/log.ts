@@ -9,7 +9,7 @@ export interface LogLine {
 }
 
 /** Maximum number of lines: half from the start, half from the end. */
-const MOST = 20
+const MAX_LINES = 20
 /** Number of lines to show before the last line, if a log has no error lines. */
 const CONTEXT = 3
 
@@ -62,7 +62,7 @@ function withContext(log: readonly string[], lines: readonly LogLine[]): LogLine
 }
 
 function shortened(lines: readonly LogLine[]): LogLine[] {
-  return lines.length <= MOST ? [...lines] : [...lines.slice(0, MOST / 2), ...lines.slice(-MOST / 2)]
+  return lines.length <= MAX_LINES ? [...lines] : [...lines.slice(0, MAX_LINES / 2), ...lines.slice(-MAX_LINES / 2)]
 }
 
 /** Returns the VMID in a log line such as `ERROR: Backup of VM 100 failed - …`. */

@@ -24,7 +24,7 @@ const OWN: ReadonlySet<string> = new Set([
 ])
 
 /** Parts of a disk's value that describe its volume. */
-const OF_THE_VOLUME: ReadonlySet<string> = new Set(['file', 'format', 'media', 'size', 'volume'])
+const VOLUME_PROPERTIES: ReadonlySet<string> = new Set(['file', 'format', 'media', 'size', 'volume'])
 
 /**
  * Fails with `refused` if a rebuild would lose content that is in neither the image nor the configuration (additional
@@ -94,8 +94,8 @@ function diskOptions(old: Config, fresh: Config): {key: string; value: string} |
   const before = parsePropertyString(String(old[from]), {defaultKey: 'volume'})
   const after = parsePropertyString(String(fresh[to]), {defaultKey: 'volume'})
   const volume = after.get('volume') ?? after.get('file') ?? ''
-  const kept = [...before].filter(([name]) => !OF_THE_VOLUME.has(name))
-  const made = [...after].filter(([name]) => !OF_THE_VOLUME.has(name))
+  const kept = [...before].filter(([name]) => !VOLUME_PROPERTIES.has(name))
+  const made = [...after].filter(([name]) => !VOLUME_PROPERTIES.has(name))
   const isSame = kept.length === made.length && kept.every(([name, value]) => after.get(name) === value)
   return isSame ? undefined : {key: to, value: formatPropertyString([['', volume], ...kept])}
 }

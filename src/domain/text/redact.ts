@@ -2,7 +2,7 @@
 export const REDACTED = '[redacted]'
 
 /** Replacing shorter strings would make texts unreadable. */
-const SHORTEST_SECRET = 4
+const MIN_SECRET_LENGTH = 4
 
 /** Parameters of Proxmox VE's API whose values are, or may be, secret. */
 const SECRET_PARAMETERS = new Set([
@@ -49,7 +49,7 @@ export function isSecretParameter(name: string, value = ''): boolean {
 export function redact(text: string, secrets: Iterable<string>): string {
   const spellings = new Set<string>()
   for (const secret of secrets) {
-    if (secret.length < SHORTEST_SECRET) continue
+    if (secret.length < MIN_SECRET_LENGTH) continue
     const encoded = encodeURIComponent(secret.replaceAll(/\p{Surrogate}/gu, '\uFFFD'))
     for (const spelling of [secret, encoded, encoded.replaceAll('%20', '+'), JSON.stringify(secret).slice(1, -1)]) {
       spellings.add(spelling)

@@ -38,7 +38,7 @@ describe('configuration as text', () => {
 
   for (const [text, said] of [
     ['cores 4\n', 'line 1'],
-    ['cores: 4\ncores: 5\n', 'second time'],
+    ['cores: 4\ncores: 5\n', 'repeats the key'],
     ['cores: 4\n  more\n', 'line 2'],
     ['description:\n\nname: web\n', 'description has no value'],
   ] as const) {

@@ -1,4 +1,3 @@
-import {clockOf, type ZonedTime} from '../../domain/time/zone.js'
 import type {Timing} from '../../repositories/pve.js'
 
 import type {Interfaces} from '@oclif/core'
@@ -26,9 +25,4 @@ export function timingOf(runtime: Runtime): Timing {
 /** Time zone of this machine. */
 export function localZone(): string {
   return new Intl.DateTimeFormat().resolvedOptions().timeZone
-}
-
-/** Local time of this machine. */
-export function localClock(runtime: Pick<Runtime, 'now'>): ZonedTime {
-  return clockOf(localZone())(runtime.now() / 1000)
 }

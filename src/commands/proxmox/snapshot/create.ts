@@ -7,7 +7,7 @@ import {
 } from '../../../cli/guest/action-command.js'
 import {nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
-import {localClock} from '../../../cli/process/environment.js'
+import {localClock} from '../../../cli/snapshot/local-clock.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {DEFAULT_NAME_PATTERN} from '../../../domain/snapshot/snapshot.js'
 import {SnapshotCreateService, type SnapshotPreview, type CreatedSnapshot} from '../../../services/snapshot/create.js'

@@ -119,7 +119,9 @@ describeAsRoot('the applications of an Unraid server', function () {
     expect(stdout + stderr).to.contain('the container would lose its files in /pages')
 
     server.run('docker rm --force --volumes wiki')
-    expect((await lab.homelab('backup restore wiki --in-place --yes')).stderr).to.contain('it has an anonymous volume')
+    expect((await lab.homelab('backup restore wiki --in-place --yes')).stderr).to.contain(
+      'the container has an anonymous volume',
+    )
     expect(server.run('docker exec wiki /busybox ls /pages; docker rm --force --volumes wiki >/dev/null')).to.equal(
       'home',
     )

@@ -115,7 +115,7 @@ describe('copies', () => {
     const verified = await lab
       .run('backup', 'verify', '--from', 'usb', '--all')
       .finally(() => (process.env.PATH = PATH))
-    expect(verified.result.results[0].error.message).to.contain('is not the folder that earlier backups are in')
+    expect(verified.result.results[0].error.message).to.contain('is not the folder that holds the earlier backups')
     fs.rmSync(usb, {recursive: true})
     fs.renameSync(removed, usb)
     const states = (await lab.run('backup', 'list')).result.map(({state}: {state: string}) => state)
@@ -283,7 +283,7 @@ describe('copies', () => {
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
     const [{copies}] = (await lab.run('status')).result
     expect(copies[0]).to.include({state: 'unknown'})
-    expect(copies[0].problem).to.contain('usb are unknown: the newest one is not signed')
+    expect(copies[0].problem).to.contain('usb are unknown: the newest copy is not signed')
     await lab.run('backup', 'run')
     expect(await lab.copies()).to.deep.equal({usb: 'ok'})
   })

@@ -13,7 +13,7 @@ import {captureFiles, fileService} from '../helpers/file-capture.js'
 const NOT_WRITTEN = 'pre has not written it this time, so there is only the old one'
 const INCOMPLETE = 'the dump is incomplete or damaged'
 const EMPTY = 'the dump is empty'
-const MESSAGE = 'the file contains a message instead of a dump'
+const MESSAGE = 'the file contains an error message instead of a dump'
 
 const ROWS = Array.from({length: 900}, (_, index) => `INSERT INTO t VALUES (${index * 7919});\n`).join('')
 const PG_DUMP = `--\n-- PostgreSQL database dump\n--\n\n\\restrict k3y\n${ROWS}--\n-- PostgreSQL database dump complete\n--\n\n\\unrestrict k3y\n\n`

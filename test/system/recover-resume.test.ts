@@ -61,7 +61,7 @@ describe('a recovery that is killed while Proxmox VE restores a guest', function
     expect(rebuilt.archives.names()).to.deep.equal([])
 
     expect(await send(rebuilt.cluster, 'GET /storage/nas')).to.include({nodes: 'phoenix'})
-    expect(report).to.contain('comes back without mp0: /mnt/films does not exist')
+    expect(report).to.contain('is restored without mp0: /mnt/films does not exist')
     const restored = await send(rebuilt.cluster, 'GET /nodes/phoenix/lxc/200/config')
     expect(restored).to.include({mp1: '/mnt/music,mp=/music,ro=1'}).and.not.have.property('mp0')
   })

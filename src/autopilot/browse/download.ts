@@ -51,9 +51,13 @@ export function download(
       const plan = yield* planPathRestore(autopilot, service, backup, {folder, wanted, isExact: true})
       const {path: chosen, sizeBytes, target} = plan.preview
       if (sizeBytes > (freeBytes(TEMPORARY) ?? 0)) {
-        return fail('no-capacity', `${chosen} has ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`, {
-          hint: `To restore it elsewhere: homelab autopilot backup restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
-        })
+        return fail(
+          'no-capacity',
+          `cannot download ${chosen}: it needs ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`,
+          {
+            hint: `To restore it elsewhere: homelab autopilot backup restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
+          },
+        )
       }
 
       yield* plan.apply()

@@ -35,7 +35,7 @@ export function chooseExport(autopilot: Autopilot, service: ServiceSettings, bef
 
     if (chosen.error.kind !== 'not-found') yield* err(chosen.error)
     return fail('not-found', 'the autopilot has no export of the cluster yet', {
-      hint: `Its daemon stores one every day. To store one now: homelab autopilot backup run ${service.name}`,
+      hint: `The daemon stores an export every day. To store one now: homelab autopilot backup run ${service.name}`,
     })
   })
 }

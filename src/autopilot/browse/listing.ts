@@ -56,7 +56,7 @@ export function findPath(
       )
       if (dumped !== undefined) {
         return fail('not-found', `${shortBackupId(backup.id)} has a dump instead of the files of ${dumped.name}`, {
-          hint: `To load it, restore ${service.name} with --in-place and without --path. To get the dump: --path ${dumped.paths?.[0]}`,
+          hint: `To load the dump, restore ${service.name} with --in-place and without --path. To get the dump as a file: --path ${dumped.paths?.[0]}`,
         })
       }
 

@@ -220,7 +220,7 @@ function testResult(tested: ServiceStep | undefined, obstacle: string | undefine
 function interruptedRestore(state: AutopilotState, name: string): string | undefined {
   const step = state.openRestores(name).find(({result}) => result?.['inPlace'] === true)
   if (step === undefined || state.busy().has(name)) return undefined
-  return `its restore was not completed. To complete it: homelab autopilot resume ${step.run}`
+  return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
 }
 
 /**

@@ -62,7 +62,7 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
       time: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
       problem: locked
-        ? `the password of ${locked.destination} may be only here; to print it: homelab autopilot recovery-kit`
+        ? `the password of ${locked.destination} may exist only on this machine; to print it: homelab autopilot recovery-kit`
         : problemOf(isThere, best, replicas),
     }),
   }
@@ -93,7 +93,7 @@ function problemOf(
   replicas: readonly LocatedReplica[],
 ): string | undefined {
   if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
-  if (isThere === undefined) return 'cannot find out where its disks are; check its node'
+  if (isThere === undefined) return 'cannot locate the disks of the guest; check its node'
   if (isThere || best !== undefined || replicas.length === 0) return undefined
   return `no backup would survive (lost: ${replicas.map(({destination}) => destination).join(', ')})`
 }

@@ -48,7 +48,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
   if (latest === undefined) {
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
-      return {...facts, state: 'unknown', reason: `the newest one ${UNSIGNED}`}
+      return {...facts, state: 'unknown', reason: `the newest copy ${UNSIGNED}`}
     // A synced destination without a copy is `unknown`, because only an arriving copy proves that the backup server's
     // sync job exists.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true

@@ -37,7 +37,7 @@ export function captureDump(database: Database, session: Session, {folder, host}
     const problem = `the login may not read ${skipped.join(', ')}`
     return ok({
       ...outcome,
-      problem: {problem, remedy: 'Under databases in the config file, set a login that may read them'},
+      problem: {problem, remedy: 'Under databases in the config file, set a login that may read all databases'},
     })
   })
 }

@@ -79,7 +79,7 @@ export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage)
             continue
           }
 
-          const problem = `it changed while its files were copied${obstacle === undefined ? '' : `, and ${obstacle.message}`}`
+          const problem = `the database changed while its files were copied${obstacle === undefined ? '' : `, and ${obstacle.message}`}`
           const wasIdle = database.engine === 'sqlite' && obstacle === undefined
           const writers = yield* writersOf(database.path!, host)
           const remedy = wasIdle ? 'The next backup makes a consistent copy' : remedyFor(service, writers, obstacle)
@@ -167,7 +167,7 @@ function duringInterruption(
     if (copied.isErr()) {
       await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
       const problem = {
-        problem: `cannot copy it during a ${interruption.consistency}: ${copied.error.message}`,
+        problem: `cannot copy the database during a ${interruption.consistency}: ${copied.error.message}`,
         remedy: 'Check the free space in /var/tmp',
       }
       return ok(reachable.map((outcome) => ({...outcome, problem})))

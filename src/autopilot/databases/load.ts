@@ -107,7 +107,7 @@ function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: stri
 export function loadAsNobody({dump, folder}: Load, host: Shell): Async<string> {
   return safeTry(async function* () {
     if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
-      return fail('not-supported', 'without a container, only root can isolate a scratch server')
+      return fail('not-supported', 'without a container, only root can isolate a temporary database server')
     const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
     const loaded = host
       .run(HAND_OVER, {args: [NOBODY, directory]})
@@ -134,7 +134,7 @@ export function compareRows(recorded: RowCounts, found: RowCounts): Result<strin
 function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
   return safeTry(async function* () {
     const engine = engineOf(name)
-    if (engine?.dumper === undefined) return fail('not-supported', `${name} has no dumps`)
+    if (engine?.dumper === undefined) return fail('not-supported', `${name} does not support dumps`)
     const found = yield* engine.dumper.load(folder, contents, shell)
     return compareRows(contents.tables, found).map((summary) => `${engine.title} (${summary})`)
   })

@@ -46,7 +46,7 @@ export function parseManifest(text: string): Result<Manifest, Failure> {
     return ok(z.parse(manifestSchema, JSON.parse(text)))
   } catch {
     return fail('refused', `cannot read ${MANIFEST} in the backup`, {
-      hint: 'Restore it with --to DIR and load the dumps by hand, or update homelab',
+      hint: 'Restore the backup with --to DIR and load the dumps by hand, or update homelab',
     })
   }
 }

@@ -38,7 +38,7 @@ export function remedyFor(service: ServiceSettings, writers: readonly Writer[], 
   if (obstacle?.hint !== undefined) return obstacle.hint
   if (needsConsistency(service, writers)) return `Set consistency: pause for ${service.name} in the config file`
   if (obstacle !== undefined) return 'Fix the cause, or add the database to exclude'
-  return 'Stop its server in the pre hook and start it in the post hook, or add the database to exclude'
+  return 'Stop the database server in the pre hook and start it in the post hook, or add the database to exclude'
 }
 
 /**

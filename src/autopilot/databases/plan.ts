@@ -51,7 +51,10 @@ function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings
     return ok({
       ...named,
       method: 'files',
-      problem: obstacle === undefined ? 'it has no consistent dump' : `it cannot be dumped: ${obstacle.message}`,
+      problem:
+        obstacle === undefined
+          ? 'the database has no consistent dump'
+          : `the database cannot be dumped: ${obstacle.message}`,
       remedy: remedyFor(service, writers, obstacle),
       ...(path !== undefined && needsConsistency(service, writers) && {needsConsistency: true}),
     })

@@ -28,7 +28,7 @@ export class BuiltInDrivers implements Drivers {
   destination(target: Target): Async<Destination> {
     const kind = destinationKind(target)
     if (kind !== undefined) return okAsync().andThen(() => this.open(kind, target))
-    return failAsync('config-invalid', 'no folder chosen for backups of files', {
+    return failAsync('config-invalid', 'no folder is configured for file backups', {
       hint: `Set backup.root in ${this.autopilot.settings.file}, e.g. /mnt/backups`,
     })
   }

@@ -175,16 +175,16 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
   )
   return found.andThen((mountPoint) => {
     if (mountPoint === undefined) return ok()
-    return fail('refused', `no disk is mounted on ${mountPoint}, although /etc/fstab has one for it`, {
-      hint: `Mount it: mount ${shellWord(mountPoint)}. To use the folder as it is: ${adoptCommand(destination)}`,
+    return fail('refused', `no disk is mounted on ${mountPoint}, although /etc/fstab lists one`, {
+      hint: `Mount the disk: mount ${shellWord(mountPoint)}. To use the folder as it is: ${adoptCommand(destination)}`,
       details: {reason: 'folder-away', root},
     })
   })
 }
 
 function otherDisk(root: string, destination: Named): Failure {
-  return failure('refused', `${root} is not the folder that earlier backups are in; is its disk connected?`, {
-    hint: `Check whether its disk is mounted. For a new disk, once it is mounted: ${adoptCommand(destination)}`,
+  return failure('refused', `${root} is not the folder that holds the earlier backups; is its disk connected?`, {
+    hint: `Check whether the disk is mounted. To use a new disk, mount it and run: ${adoptCommand(destination)}`,
     details: {reason: 'folder-away', root},
   })
 }

@@ -32,10 +32,10 @@ export function watchBoot(
   signal: AbortSignal,
 ): Promise<Result<string | undefined, Failure>> {
   async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
-    if (await vm.hasStopped()) return fail('check-failed', 'the VM has stopped again')
+    if (await vm.hasStopped()) return fail('check-failed', 'the VM stopped after it was started')
     const text = await vm.readConsole()
     const [problem] = BROKEN.exec(text) ?? []
-    if (problem !== undefined) return fail('check-failed', `its serial console says "${problem}"`)
+    if (problem !== undefined) return fail('check-failed', `the serial console of the VM shows "${problem}"`)
     return LOGIN.test(text) ? ok('login on the serial console') : undefined
   }
 

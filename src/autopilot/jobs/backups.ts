@@ -198,7 +198,7 @@ function copyAt(settings: Autopilot['settings'], service: ServiceSettings, name:
 
 function notFound(autopilot: Autopilot, primary: Target, {id}: BackupChoice, from: string | undefined): Failure {
   const {name} = primary.service
-  const hint = formerAddressHint(autopilot, primary) ?? `To see all: homelab autopilot backup list ${name}`
+  const hint = formerAddressHint(autopilot, primary) ?? `To list all backups: homelab autopilot backup list ${name}`
   if (from !== undefined) return {kind: 'not-found', message: `no copy of ${name} found in ${from}`, hint}
   const message = id === undefined ? `no verified backup of ${name} found` : `backup ${id} of ${name} not found`
   return {kind: 'not-found', message, hint}

@@ -218,7 +218,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
       severity: 'problem',
       message: cause === undefined ? age : `${age}: ${String(cause)}`,
       nextStep: destination.isSynced
-        ? 'Check the sync job on its backup server'
+        ? 'Check the sync job on the backup server'
         : `To try now: ${storeCommand(target)}`,
     },
   ]
@@ -309,5 +309,5 @@ export function storeCommand({destination, service}: Target): string {
 export function repairOnServer(target: Target): string | undefined {
   const {backup, isImmutable, name} = target.destination
   if (!isImmutable || backup.repository === undefined) return undefined
-  return `Only the server of ${name} can repair it: run restic check --read-data there, and the repairs that it suggests. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+  return `Only the server of ${name} can repair the repository: run restic check --read-data there, and the repairs that it suggests. Then: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
 }

@@ -9,7 +9,7 @@ import {CLUSTER_EXPORT} from '../settings/target.js'
 const GUESTS = 'guests'
 const REASON = 'lost-guests'
 
-export const LOST_GUESTS_STEP = `To bring them back: homelab autopilot recover. If they are no longer needed: homelab autopilot backup run ${CLUSTER_EXPORT}`
+export const LOST_GUESTS_STEP = `To restore those guests: homelab autopilot recover. If they are no longer needed: homelab autopilot backup run ${CLUSTER_EXPORT}`
 
 export function guestComponents({vmids}: BundleContent): Component[] {
   return vmids.bundled.length === 0 ? [] : [{name: GUESTS, identity: vmids.bundled.join(' ')}]

@@ -113,8 +113,8 @@ export class CopyRuns extends Runs<Target, CopyResult, StoreOptions> {
     const removed = names.find((name) => !found.some((target) => target.name === name))
     return removed === undefined
       ? ok(found)
-      : fail('not-found', `copy ${removed} of this run is not in ${settings.file}`, {
-          hint: 'Add it again, or start a new run',
+      : fail('not-found', `the copy ${removed} of this run is no longer configured in ${settings.file}`, {
+          hint: 'Add the copy to the config file again, or start a new run',
         })
   }
 
@@ -232,7 +232,7 @@ function copyNewest(
   return scanTarget(autopilot, primary).andThen(() => {
     const original = backupToCopy(autopilot, primary)
     if (original !== undefined) return ensureCopy(autopilot, target, original, options)
-    const hint = `To make one: homelab autopilot backup run ${name}`
+    const hint = `To make a backup: homelab autopilot backup run ${name}`
     return fail('not-found', `no verified backup of ${name} found`, {hint})
   })
 }

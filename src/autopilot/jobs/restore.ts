@@ -173,7 +173,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
     }
     const late = (): Result<never, Failure> =>
       fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
-        hint: `Check its logs, or restore an earlier backup with --before. ${summary}`,
+        hint: `Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
         details,
       })
     return until(check, {clock: timing, deadline: timing.now() + STARTUP_MS, late, pauseMs: CHECK_PAUSE_MS, signal})
@@ -201,7 +201,7 @@ export class RestoreRuns extends ServiceRuns<Restored, RestoreOptions> {
       const [run] = state.runs(1, busy.get(name) ?? '')
       if (run?.kind === 'backup' || run?.kind === 'restore') {
         return fail('locked', `a ${run.kind} of ${name}, which has the same files, is in progress`, {
-          hint: `To see it: homelab autopilot runs ${run.id}`,
+          hint: `To see that run: homelab autopilot runs ${run.id}`,
         })
       }
     }

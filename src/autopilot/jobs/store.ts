@@ -85,8 +85,8 @@ function withSpaceFacts(
   const lastBytes = storedBytes ?? addedBytes
   const facts = [
     `${folder} has ${formatSize(freeBytes)} free`,
-    `it keeps ${counted(kept.length, 'backup')} of ${target.service.name}`,
-    ...(lastBytes === undefined ? [] : [`the last one took ${formatSize(lastBytes)}`]),
+    `the destination keeps ${counted(kept.length, 'backup')} of ${target.service.name}`,
+    ...(lastBytes === undefined ? [] : [`the last backup took ${formatSize(lastBytes)}`]),
   ]
   const remedy = failed.hint ?? 'Free some space, or keep fewer backups'
   const steps = [

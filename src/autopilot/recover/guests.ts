@@ -70,7 +70,7 @@ export function planWithGuests(
       .map(({service}) => ({
         subject: service,
         message:
-          'the recovery bundle lacks its configuration, so its storages and devices are checked during its restore',
+          'the recovery bundle lacks the configuration of this guest, so its storages and devices are checked during its restore',
       }))
     return ok({...cluster, guests, warnings: [...cluster.warnings, ...unchecked]})
   })
@@ -136,7 +136,7 @@ async function transferObstacle(
   const obstacle = backup?.volume === undefined ? undefined : await rootObstacle(pve, node, ssh)
   if (obstacle === undefined) return undefined
   return {
-    message: `cannot send its backup to ${node}: ${obstacle}`,
+    message: `cannot send the backup to ${node}: ${obstacle}`,
     hint: `Allow SSH as root to ${node}, for example with ssh-copy-id`,
   }
 }

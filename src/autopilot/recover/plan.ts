@@ -119,7 +119,7 @@ async function chooseFor(
   })
   if (found.isErr()) {
     const commands = isInCluster(service) ? bundle.storages.flatMap(({command}) => command ?? []) : []
-    const hint = `If its backups are on a storage that this cluster lacks, add that first: ${commands.join('; ')}`
+    const hint = `If the backups are on a storage that this cluster lacks, add that storage first: ${commands.join('; ')}`
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
@@ -266,7 +266,7 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
   if (bundle.nodeFolder !== undefined) {
     notes.push({
       subject: 'nodes',
-      message: `their saved system files are in ${bundle.nodeFolder}, and were not applied`,
+      message: `the saved system files of the nodes are in ${bundle.nodeFolder}, and were not applied`,
       hint: `Compare each file before you copy it, for example: ssh root@NEW_NODE cat /etc/fstab | diff - ${bundle.nodeFolder}/OLD_NODE/etc/fstab`,
     })
   }

@@ -80,7 +80,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
   return safeTry(async function* () {
     const {conflict, hostname} = yield* awaitHost(work, backup).mapErr((failed) => ({
       ...failed,
-      hint: `Once its host is reachable, run this recovery again, or: ${command}`,
+      hint: `Once the host is reachable, run this recovery again, or run: ${command}`,
     }))
     if (conflict === undefined) return ok(undefined)
     const hint = `To restore it anyway: ${command}`
@@ -96,7 +96,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     const {guest} = host
     const ofGuest = plan.services.find((other) => other.name === guest)?.backup
     if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
-    const message = `its files came back with ${guest}, whose backup is newer than its own`
+    const message = `its files were restored as part of ${guest}, whose backup is newer`
     return ok({message, backupTime: ofGuest.time, manual: [{subject: name, message, hint}]})
   })
 }
@@ -208,7 +208,7 @@ function systemNote(service: ServiceSettings, folder: string): Note {
   const read = host === undefined ? 'cat /etc/fstab' : shellLine(['ssh', host.destination, 'cat', '/etc/fstab'])
   return {
     subject: name,
-    message: `its saved system files are in ${folder}, and were not applied`,
+    message: `the saved system files are in ${folder}, and were not applied`,
     hint:
       kindOf(service).system?.recoveryHint ??
       `Compare each file before you copy it, for example: ${read} | diff - ${saved}`,

@@ -55,7 +55,7 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
     ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
   )
   if (missing === undefined) return ok()
-  return fail('refused', `not started, because its dependency ${missing.name} is not back`, {
+  return fail('refused', `not started, because its dependency ${missing.name} was not restored`, {
     hint: `Restore ${missing.name}, then run this recovery again`,
   })
 }

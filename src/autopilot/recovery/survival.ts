@@ -71,7 +71,7 @@ export class Survival {
 
     const known = knownNames(placements)
     if (!known.includes(lost)) {
-      return fail('not-found', `nothing is known to be in "${lost}"`, {
+      return fail('not-found', `no service or backup is known to be in "${lost}"`, {
         hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
       })
     }

@@ -35,7 +35,7 @@ export function testContents(trial: Trial, {root, scratch}: Omit<TestFolders, 'd
       project = yield* tryProject(service.name, recordedServices(record), folders, context)
     }
 
-    if ('notStarted' in project) warn(`its containers were not started: ${project.notStarted}`)
+    if ('notStarted' in project) warn(`the containers were not started: ${project.notStarted}`)
     const checks = [...databases.passed, ...('passed' in project ? project.passed : [])]
     const isPartial = databases.warnings.length > 0 || 'notStarted' in project
     return ok({checks, ...(isPartial && {partial: true as const})})

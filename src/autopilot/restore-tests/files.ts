@@ -51,7 +51,7 @@ function parentFolder({autopilot, backup: {sizeBytes}}: Trial): Result<string, F
   const free = freeBytes(TEMPORARY) ?? 0
   if (sizeBytes * 2 <= free) return ok(TEMPORARY)
   if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
-  const needed = `a test of ${formatSize(sizeBytes)} needs twice as much`
+  const needed = `a restore test of ${formatSize(sizeBytes)} needs twice that`
   return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
     hint: 'Free some space there. The backup folder is used as well if no other user or machine can write to it',
   })

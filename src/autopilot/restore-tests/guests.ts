@@ -35,7 +35,7 @@ export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly st
     if (keep || signal.aborted) return tested
     await autopilot.timing.sleep(delayMs, signal)
     const deleted = await guest.delete()
-    if (deleted.isErr()) warn(`cannot delete ${guest.label}, so the next test will: ${deleted.error.message}`)
+    if (deleted.isErr()) warn(`cannot delete ${guest.label}; the next test will try again: ${deleted.error.message}`)
     return tested
   })
 }
@@ -53,7 +53,7 @@ function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async
     lacks === '' ? failed : notTestable({...failed, message: `${failed.message} (the test guest lacks ${lacks})`})
   return safeTry(async function* () {
     yield* stopwatch.measure('isolate', () => guest.isolate().mapErr(notTestable))
-    if (lacks !== '') warn(`it is tested without ${lacks}`)
+    if (lacks !== '') warn(`the guest is tested without ${lacks}`)
     yield* stopwatch.measure('start', () => guest.start())
     const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline)).mapErr(excuse)
     if (signOfLife !== undefined) return ok([signOfLife])
@@ -64,7 +64,9 @@ function bootAndCheck(trial: Trial, guest: TestGuest, baseline: Baseline): Async
       .measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks, mayUnitsFail)))
       .mapErr(excuse)
     if (passed.length > 0) return ok(passed)
-    warn('it has neither systemd nor health checks, so only its start is tested; add restore_testing.health_checks')
+    warn(
+      'the guest has neither systemd nor health checks, so only its start is tested; add restore_testing.health_checks',
+    )
     return ok(['shell'])
   })
 }
@@ -80,7 +82,8 @@ async function boot(
     const ran = await guest.execute('true')
     if (ran.isOk()) return ok(undefined)
     if (!isShellRefused(ran.error)) return err(ran.error)
-    if (shell === undefined) return fail('check-failed', `unlike the original, it runs no shell: ${ran.error.message}`)
+    if (shell === undefined)
+      return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
     trial.warn(onlyStart('its guest agent cannot run a shell'))
     return ok('guest agent answers')
   }

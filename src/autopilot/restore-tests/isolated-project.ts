@@ -80,7 +80,7 @@ export function extraCapabilities({config}: Pick<TestService, 'config'>): string
 export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'name'>): string | undefined {
   if (config['network_mode'] === 'host') return `${name} uses the network of its host`
   const key = config['ipc'] === 'host' ? 'ipc' : NEEDS_HOST.find((candidate) => Boolean(config[candidate]))
-  return key === undefined ? undefined : `${name} needs its host (${key})`
+  return key === undefined ? undefined : `${name} needs access to its host (${key})`
 }
 
 /**
@@ -186,7 +186,7 @@ function portConflict(services: readonly TestService[]): string | undefined {
     for (const port of new Set([...(isWorker ? [] : service.exposed), ...published])) {
       const other = users.get(port)
       if (other !== undefined)
-        return `${other} and ${service.name} both use port ${port}, and a test has one network for all`
+        return `${other} and ${service.name} both use port ${port}, and all containers of a test share one network`
       users.set(port, service.name)
     }
   }

@@ -28,7 +28,7 @@ export function disksOf(host: RemoteHost | undefined, paths: readonly string[], 
 export function checkDisks(host: RemoteHost | undefined, paths: readonly string[], programs: Programs): Async<void> {
   return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
     if (unmounted === undefined) return ok()
-    return fail('refused', `no disk is mounted in ${unmounted}, although /etc/fstab has one`, {
+    return fail('refused', `no disk is mounted on ${unmounted}, although /etc/fstab lists one`, {
       hint: `To mount it: mount ${shellWord(unmounted)}. If the disk no longer exists, remove it from /etc/fstab`,
     })
   })

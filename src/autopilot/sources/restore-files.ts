@@ -137,7 +137,9 @@ function checkRequest(context: Context, request: RestoreRequest): Async<void> {
   const {inPlace, isResumed, target} = request
   return safeTry(async function* () {
     if (target === undefined && !inPlace)
-      return fail('usage', 'missing target', {hint: 'Use --to DIR for a copy, or --in-place'})
+      return fail('usage', 'missing target', {
+        hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
+      })
     if (target === undefined) yield* checkInPlace(context, request)
     else if (!isResumed && !isEmptyOrNew(target))
       return fail('already-exists', `${target} is not an empty folder`, {hint: 'Choose a new folder'})
@@ -156,7 +158,7 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
     const {from, id, state} = backup
     if (isNamed || (from === undefined && state !== 'unknown')) return ok()
     return fail('refused', from === undefined ? `${id} ${UNSIGNED}` : `${service.name} has only backups from ${from}`, {
-      hint: `To overwrite its files with the newest one: --in-place --backup ${shellWord(id)}`,
+      hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
     })
   })
 }

@@ -588,7 +588,7 @@ describe('autopilot', () => {
     expect((await run('runs')).result).to.deep.equal([])
     const {exitCode, result} = await run('status', 'db')
     expect([exitCode, result.state]).to.deep.equal([10, 'unknown'])
-    expect(result.problem).to.contain('no storage chosen')
+    expect(result.problem).to.contain('no storage is configured')
   })
 
   it('writes a first file that says which backups stay on the node of their guest', async () => {

@@ -35,11 +35,17 @@ do_delete() { rm -r "$guest"; ok; }
 /** Ways in which an export goes wrong, with the expected message. */
 const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: string]>> = {
   'never opens the pipe': ['ok', 'nothing was written to the pipe'],
-  'writes an archive without files': ['tar -c -T /dev/null >"$pipe"; ok', 'it has no data for config, disk'],
-  'cuts the archive in a file': ['{ pack config disk || true; } | head -c 99999 >"$pipe"; ok', 'its end is missing'],
-  'cuts the archive between files': ['pack -b1 config | head -c -1024 >"$pipe"; ok', 'its end is missing'],
-  'ignores that tar could not read a disk': ['pack config gone >"$pipe" || true; ok', 'it has no data for disk'],
-  'writes two archives': ['pack config >"$pipe"; pack disk >"$pipe"; ok', 'it consists of several tar archives'],
+  'writes an archive without files': ['tar -c -T /dev/null >"$pipe"; ok', 'the archive has no data for config, disk'],
+  'cuts the archive in a file': [
+    '{ pack config disk || true; } | head -c 99999 >"$pipe"; ok',
+    'the archive is truncated',
+  ],
+  'cuts the archive between files': ['pack -b1 config | head -c -1024 >"$pipe"; ok', 'the archive is truncated'],
+  'ignores that tar could not read a disk': [
+    'pack config gone >"$pipe" || true; ok',
+    'the archive has no data for disk',
+  ],
+  'writes two archives': ['pack config >"$pipe"; pack disk >"$pipe"; ok', 'the data consists of several tar archives'],
   'compresses the archive': ['pack -z config disk >"$pipe"; ok', 'not an uncompressed tar archive'],
   'dies after a complete archive': ['pack config disk >"$pipe"; kill -9 $$', 'was stopped'],
   'answers while its child still holds the pipe': [
@@ -50,10 +56,10 @@ const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: st
 }
 
 const BAD_IMPORTS: Readonly<Record<string, readonly [script: string, message: string]>> = {
-  'never opens the pipe': [`mkdir "$guest"; echo '{"bytes": 0}'`, 'it has read only 0 bytes'],
+  'never opens the pipe': [`mkdir "$guest"; echo '{"bytes": 0}'`, 'the plugin read only 0 bytes'],
   'leaves the last byte in the pipe': [
     String.raw`mkdir "$guest"; bytes=$(head -c "$(($(cat ../size) - 1))" "$pipe" | wc -c); echo "{\"bytes\": $bytes}"`,
-    'it has read only',
+    'the plugin read only',
   ],
   'does not count the bytes': ['unpack >/dev/null; ok', 'check "bytes"'],
   'fails half-way': ['mkdir "$guest"; head -c 9999 "$pipe" >"$guest/disk"; echo full >&2; exit 1', 'plugin xen: full'],

@@ -172,7 +172,7 @@ describeAsRoot('libvirt', () => {
       }
 
       const unbootable = await test('blank')
-      expect(unbootable.message).to.match(/^boot: its serial console says "No bootable device"/)
+      expect(unbootable.message).to.match(/^boot: the serial console of the VM shows "No bootable device"/)
       // Only the pauses between two looks at the console are skipped, during which no program is running.
       let skippedMs = 0
       lab.timing = {...lab.timing, now: () => Date.now() + skippedMs, sleep: async (ms) => void (skippedMs += ms * 50)}
@@ -308,7 +308,7 @@ describeAsRoot('libvirt', () => {
       await backUpWithoutFindings()
       host.write(name, 'newer')
       host.virsh('domrename', name, `${name} new`)
-      expect((await failed(restore())).message).to.contain(`it is now named ${name} new`)
+      expect((await failed(restore())).message).to.contain(`the VM is now named ${name} new`)
       host.undefine(`${name} new`)
       host.define(`${name}-other`, {disk, format: 'qcow2'})
       expect((await failed(restore())).message).to.contain(`it is a disk of the VM ${name}-other`)

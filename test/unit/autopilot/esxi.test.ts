@@ -80,8 +80,8 @@ describe('ESXi disk descriptors', () => {
   })
 
   for (const [text, reason] of [
-    [descriptor('RW 8 VMFSRDM "lun-rdm.vmdk"'), 'not in a file'],
-    [descriptor('RW 8 VMFS "vsan://52a1/0b3c"'), 'not in a file'],
+    [descriptor('RW 8 VMFSRDM "lun-rdm.vmdk"'), 'not a file'],
+    [descriptor('RW 8 VMFS "vsan://52a1/0b3c"'), 'not a file'],
     [descriptor('RW 8 VMFS "a-flat.vmdk"', 'RW 8 VMFS "/dev/disks/boot"'), '2 extents'],
     [descriptor('RW 8 VMFS "a-flat.vmdk"', 'encryptionKeys="vmware:key/list"'), 'encrypted'],
     [descriptor('RW 8 VMFSSPARSE "a-delta.vmdk"'), 'does not match its parent'],

@@ -110,7 +110,11 @@ describe('a new libvirt VM from a backup', () => {
       [domain(disk('/a')), {'/a': qcow2({encryption: 2})}, 'is encrypted'],
       [domain(disk('/a')), {'/a': RAW}, 'not a qcow2 image'],
       [domain(disk('/a', 'vmdk')), {'/a': RAW}, 'format vmdk'],
-      [domain(disk('/a') + disk('/a', 'raw')), {'/a': qcow2()}, 'contradicts another disk'],
+      [
+        domain(disk('/a') + disk('/a', 'raw')),
+        {'/a': qcow2()},
+        'shares an image with another disk, but describes it differently',
+      ],
       [domain('', '<os><nvram format="qcow2">/a</nvram></os>'), {'/a': qcow2({features: 4})}, 'external data file'],
       [domain('', '<os><loader>/usr/share/../../etc/shadow</loader></os>'), {}, 'its loader is not firmware'],
       [domain('', '<os><nvram template="/etc/shadow"/></os>'), {}, 'its nvram is not firmware'],

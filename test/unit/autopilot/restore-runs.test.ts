@@ -66,10 +66,10 @@ describe('restore runs', () => {
     const problem = () => serviceStatus(autopilot, clock.now())[0]?.problem ?? ''
     restore = failHalfway
     await runs.restore(DB, order)
-    expect(problem()).to.contain('its restore was not completed')
+    expect(problem()).to.contain('the last restore was not completed')
     restore = succeed
     await runs.restore(DB, order)
-    expect(problem()).not.to.contain('its restore was not completed')
+    expect(problem()).not.to.contain('the last restore was not completed')
   })
 
   it('a restore of another backup replaces a partial one, and inherits only the state of the guest', async () => {

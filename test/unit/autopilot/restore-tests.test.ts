@@ -164,7 +164,7 @@ describe('restore tests', () => {
 
   it('a VM whose agent runs no shell passes, unless the shell runs in the original', async () => {
     inside = () => err(failure('command-not-found', 'no sh', {details: {reason: 'no-such-program'}}))
-    expect(await test()).to.include({message: 'boot: unlike the original, it runs no shell: no sh'})
+    expect(await test()).to.include({message: 'boot: unlike the original, the test guest cannot run a shell: no sh'})
     for (const shell of ['refused', 'unknown'] as const) {
       original = {failedUnits: [], shell}
       expect(await test()).to.deep.include({checks: ['guest agent answers']})
@@ -295,7 +295,9 @@ describe('restore tests', () => {
 
   it('a guest test warns if its guest cannot be deleted', async () => {
     replaced = {delete: () => broken('locked')}
-    expect(await test()).to.deep.include({warnings: ['cannot delete g900 (VM 900), so the next test will: locked']})
+    expect(await test()).to.deep.include({
+      warnings: ['cannot delete g900 (VM 900); the next test will try again: locked'],
+    })
   })
 
   it('a resumed guest test first deletes the guest of the interrupted attempt', async () => {

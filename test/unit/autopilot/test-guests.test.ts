@@ -165,8 +165,10 @@ describe('test guests', () => {
     }
     expect(await watch('Debian GNU/Linux 13 db ttyS0\r\n\r\ndb login: ')).to.equal('login on the serial console (0 s)')
     expect(await watch('')).to.equal('runs for 3 minutes (180 s)')
-    expect(await watch('Kernel panic - not syncing')).to.equal('its serial console says "Kernel panic" (0 s)')
-    expect(await watch('', 'stopped')).to.equal('the VM has stopped again (0 s)')
+    expect(await watch('Kernel panic - not syncing')).to.equal(
+      'the serial console of the VM shows "Kernel panic" (0 s)',
+    )
+    expect(await watch('', 'stopped')).to.equal('the VM stopped after it was started (0 s)')
   })
 
   it('name the setting that helps if one cannot be restored', async () => {

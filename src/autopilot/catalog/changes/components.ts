@@ -99,7 +99,7 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
     subject: name,
     severity: 'problem',
     message: `${quoted(name)} is not in the backup: ${quoted(leftOut)}`,
-    nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it: ${remedy}`, context),
+    nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
     holds: lastHolds(name, context),
   }
 }

@@ -31,7 +31,7 @@ export function inspectIdentity({components, findings, previous, service}: Compo
     kind: 'guest-replaced',
     subject,
     severity: 'notice',
-    message: 'The guest has another UUID or MAC address than in the previous backup, so it may be a new guest',
+    message: 'The guest has a different UUID or MAC address than in the previous backup, so it may be a new guest',
     nextStep: `If data is missing, run: ${restoreCommand(service, previous, true)}`,
     holds: [holdOn(previous)],
   }

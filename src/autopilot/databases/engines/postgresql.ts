@@ -71,12 +71,12 @@ function connect({declared}: Database, shell: Shell): Async<Connection> {
 function loginHint({message}: Failure, {dataPath}: Shell): string {
   if (/^program \S+ not found/.test(message)) {
     return dataPath === undefined
-      ? 'Install postgresql-client on the host, or set image: in the entry of databases:'
-      : 'Install the programs of PostgreSQL where the server runs, or set consistency: stop'
+      ? 'Install postgresql-client on the host, or set image for this database under databases: in the config file'
+      : 'Install the PostgreSQL client programs where the server runs, or set consistency: stop'
   }
 
   return dataPath === undefined
-    ? 'Check server, port, user and password in the entry of databases:'
+    ? 'Check server, port, user and password for this database under databases: in the config file'
     : 'Add an entry to databases: with the path, and the user and password of a superuser'
 }
 

@@ -124,7 +124,7 @@ export function checkCopyable(
 export function listFiles(context: StorageContext, receipt: Receipt, query?: FileQuery): Async<readonly FileEntry[]> {
   if (isOnBackupServer(receipt.id)) {
     return failAsync('not-supported', `${receipt.id} is on a Proxmox Backup Server, which keeps no archives`, {
-      hint: `To browse it: homelab proxmox backup files ${receipt.id}`,
+      hint: `To browse the backup: homelab proxmox backup files ${receipt.id}`,
     })
   }
 

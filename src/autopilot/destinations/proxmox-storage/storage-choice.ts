@@ -54,13 +54,13 @@ function withoutTrailingSlash(path: number | string | undefined): string {
 
 function noServer({datastore, server}: {readonly server: string; readonly datastore: string}): Failure {
   return failure('config-invalid', `the cluster has no storage for datastore ${datastore} on ${server}`, {
-    hint: `Add it: homelab proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`,
+    hint: `Add the storage: homelab proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`,
   })
 }
 
 function noStorage(node: string, usable: readonly StorageDefinition[]): Failure {
   const names = usable.map(({storage}) => storage).join(', ')
-  return failure('config-invalid', `no storage chosen for backups of guests on ${node}`, {
-    hint: names === '' ? 'Add a storage with content backup' : `Set backup.storage to one of: ${names}`,
+  return failure('config-invalid', `no storage is configured for guest backups on ${node}`, {
+    hint: names === '' ? 'Add a storage with the content type backup' : `Set backup.storage to one of: ${names}`,
   })
 }

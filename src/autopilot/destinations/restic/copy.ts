@@ -31,7 +31,7 @@ export function copySnapshot(writing: Writing, {snapshot, stream}: Payload): Asy
 
     const existing = yield* repository.recentSnapshots()
     if (existing.some(({id}) => id === original.id))
-      return fail('config-invalid', `${repository.name} is the repository of the original, so it cannot have a copy`)
+      return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
     // Remove similar snapshots first: restic would skip the copy because of them, even if they are damaged or planted.
     // An append-only server refuses the removal, so the copy is verified afterwards.
     const similar = existing.filter((other) => isSimilar(other, original))

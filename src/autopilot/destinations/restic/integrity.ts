@@ -249,7 +249,7 @@ function unrepaired(checked: Checked): Failure {
   const automatic =
     'The automatic repair needs permission to delete files, and restic 0.17 or newer for a remote repository'
   return failure('check-failed', damageMessage(checked), {
-    hint: `New backups may refer to the damage. ${automatic}. To repair it yourself: ${TROUBLESHOOTING}`,
+    hint: `New backups may reuse the damaged data. ${automatic}. To repair it yourself: ${TROUBLESHOOTING}`,
   })
 }
 

@@ -45,7 +45,7 @@ function ofFreeLicense({isRunning}: Vm): Limitation[] {
     limitation('power', 'start and stop do not work', 'Use the ESXi Host Client. Backups work while the VM is off'),
     limitation('restore', 'backups cannot be restored to the host', 'Restore with --to DIR, and upload the files'),
     limitation('restore-test', 'restore tests do not work', 'Set restore_testing: {enabled: false}'),
-    limitation('rollback', 'updates cannot be rolled back', 'Set snapshot: false in update'),
+    limitation('rollback', 'updates cannot be rolled back', 'Set update.snapshot to false'),
   ]
 }
 
@@ -55,7 +55,7 @@ function ofRunningVm({settings}: Context, {hasTools}: Vm, {hasPciPassthrough}: H
   if (hasPciPassthrough) {
     const text = 'ESXi takes no snapshots of a running VM that has a PCI device of the host'
     if (!isShutDown) found.push({feature: 'backup', text, remedy: PASSTHROUGH_HINT})
-    found.push({feature: 'rollback', text, remedy: 'Set snapshot: false in update'})
+    found.push({feature: 'rollback', text, remedy: 'Set update.snapshot to false'})
   }
 
   if (!hasTools) {

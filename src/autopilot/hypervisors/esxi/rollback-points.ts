@@ -10,7 +10,7 @@ import {inSession, type Context} from './context.js'
 
 const PREFIX = 'homelab-update-'
 const NAME = /^homelab-update-(\d{8}-\d{6}-[\da-z]{4})$/
-const WITHOUT_SNAPSHOT = 'To update without a rollback point, set snapshot: false in update'
+const WITHOUT_SNAPSHOT = 'To update without a rollback point, set update.snapshot to false'
 
 /**
  * Returns rollback points based on ESXi snapshots. The snapshots exclude memory, so the guest boots after a rollback.

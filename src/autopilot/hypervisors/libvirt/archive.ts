@@ -66,7 +66,7 @@ export class DomainArchive {
   /** Returns the definition of the domain. Fails with `refused` if it is missing or malformed. */
   definition(): Async<Element> {
     const text = this.#definition
-    const found = text === undefined ? err(unusable('it has no definition of a VM')) : ok(text)
+    const found = text === undefined ? err(unusable('it contains no VM definition')) : ok(text)
     return found.asyncAndThen(parseDomain)
   }
 

@@ -41,7 +41,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
       // `archive` is set by now, because a restore asks for the folders only after it has read the whole backup once.
       restorable: async () => restorablePaths(service, domain, archive ?? new DomainArchive()),
       foreignHint: ({name}) =>
-        `If its disks belong there, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
+        `If the disks of the VM belong there, add the folder to backup_paths of ${name}. To inspect the backup, restore it with --to DIR`,
       beforeRestore: async () =>
         safeTry(async function* () {
           if (!(yield* domain.exists())) return ok()
@@ -62,7 +62,7 @@ export function domainFileRestorer(service: ServiceSettings, autopilot: Autopilo
       safeTry(async function* () {
         const plan = yield* restorerFor(undefined).planRestore(request)
         if (!request.inPlace || request.undo !== undefined || (yield* overwritesData(domain, request))) return ok(plan)
-        const text = `would bring back the deleted VM ${domain.name} from ${shortBackupId(request.backup.id)}`
+        const text = `would restore the deleted VM ${domain.name} from ${shortBackupId(request.backup.id)}`
         return ok({preview: plan.preview, text, warnings: plan.warnings})
       }),
     restore(request, context) {
@@ -108,7 +108,7 @@ function checkOff({name}: ServiceSettings, domain: Domain): Async<void> {
         hint: `Shut the VM down first: homelab autopilot stop ${name}`,
       })
     if (!/^Managed save:\s+yes/m.test(yield* domain.virsh('dominfo'))) return ok()
-    return fail('refused', `${action}: libvirt has saved its memory`, {
+    return fail('refused', `${action}: libvirt has a saved memory state for it`, {
       hint: 'Start the VM and shut it down, or discard the memory with virsh managedsave-remove',
     })
   })
@@ -165,7 +165,7 @@ function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: re
     for (const other of (yield* host.domainNames()).filter((listed) => listed !== name)) {
       const definition = yield* host.domain(other).persistent()
       if (textAt(definition, 'uuid') === uuid)
-        return fail('refused', `cannot bring back ${name}: it is now named ${other}`, {
+        return fail('refused', `cannot restore ${name}: the VM is now named ${other}`, {
           hint: `Use --as NAME, or rename it to ${name} again`,
         })
       const shared = writtenImages(definition).find((path) => archive.paths.has(path) && !own.includes(path))
@@ -182,7 +182,7 @@ function checkOtherDomains({host, name}: Domain, archive: DomainArchive, own: re
 function checkIdentity({name}: Domain, present: Element | undefined, archive: DomainArchive): Async<void> {
   return archive.definition().andThen((saved) => {
     if (textAt(saved, 'name') !== name || !archive.files.has(definitionFile(name)))
-      return err({...unusable(`it is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
+      return err({...unusable(`this is a backup of ${textAt(saved, 'name')}, not of ${name}`), hint: 'Use --as NAME'})
     if (present === undefined || textAt(present, 'uuid') === textAt(saved, 'uuid')) return ok()
     return fail('refused', `cannot overwrite ${name}: the backup is of an earlier VM with the same name`, {
       hint: 'Use --as NAME, or delete the current VM first',

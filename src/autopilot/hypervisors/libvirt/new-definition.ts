@@ -62,7 +62,7 @@ export function convertDefinition(
 ): Result<Conversion, Failure> {
   return safeTry(function* () {
     const type = attribute(definition, 'type')
-    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it is a domain of type ${type}`))
+    if (type !== 'kvm' && type !== 'qemu') return err(unsupported(`it contains a VM of type ${type}`))
     const lacks = leftOutOf(definition).map(({name}) => name)
     const moves = [
       ...(yield* moveDisks(definition, archive, guest)),
@@ -102,7 +102,7 @@ function moveDisks(definition: Element, archive: DomainArchive, {folder}: NewGue
       const move = moveOf(archived, imageOf(archived).path, below)
       // Disks may share a base image, but it cannot have two formats or two backing images.
       if (JSON.stringify(moves.get(move.number) ?? move) !== JSON.stringify(move))
-        return err(unusable(`disk ${disk.target} contradicts another disk`))
+        return err(unusable(`disk ${disk.target} shares an image with another disk, but describes it differently`))
       moves.set(move.number, move)
       below = imageOf(archived)
     }

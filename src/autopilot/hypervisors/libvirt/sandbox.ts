@@ -66,7 +66,7 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
     return safeTry<Baseline, Failure>(async function* () {
       const definition = yield* original.persistentIfExists()
       if (definition === undefined) return ok(unknown)
-      if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'it has no guest agent'})
+      if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'the VM has no guest agent'})
       if ((yield* original.state()) !== 'running') return ok(unknown)
       const agent = agentOf(textAt(definition, 'uuid'))
       if ((await agent.ping()).isErr()) return ok({failedUnits: [], silent: 'its guest agent does not answer'})

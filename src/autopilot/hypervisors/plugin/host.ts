@@ -93,7 +93,7 @@ export class PluginHost {
   /** Fails with `not-found` if the guest does not exist. */
   checkExists(guest: string): Async<void> {
     const missing = failure('not-found', `plugin ${this.plugin.name} does not list a guest named ${guest}`, {
-      hint: 'Check guest and options in the config file',
+      hint: 'Check the guest and options settings of the service in the config file',
     })
     return this.guests().andThen((guests) => (guests.includes(guest) ? ok() : err(missing)))
   }

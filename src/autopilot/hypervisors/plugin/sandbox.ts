@@ -9,7 +9,7 @@ import {FEATURES, type PluginHost} from './host.js'
 import {importGuest} from './transfer.js'
 
 const TEST_GUEST = new RegExp(String.raw`^${TEMPORARY_GUEST.test}(\d{8}-\d{6}-[0-9a-z]{4})-[0-9a-f]{8}$`)
-const NO_PROGRAMS = 'a plugin cannot run programs in it'
+const NO_PROGRAMS = 'a plugin cannot run programs in the guest'
 
 /** Returns an eight-digit hash of a text for use in a guest's name, because hypervisors limit the length of names. */
 export function shortHash(text: string): string {

@@ -118,7 +118,7 @@ export function importGuest(host: PluginHost, guest: string, clone: boolean, str
     if (read.isErr() && (!isCutOff || isReplicaAtFault(read.error))) return err(read.error)
     if (answer.isErr()) return err(answer.error)
     const {bytes} = answer.value
-    return host.confirm(!isCutOff && bytes === sentBytes, 'import', `it has read only ${bytes} bytes of the backup`)
+    return host.confirm(!isCutOff && bytes === sentBytes, 'import', `the plugin read only ${bytes} bytes of the backup`)
   })
   return imported
     .andThen(() => host.guests())

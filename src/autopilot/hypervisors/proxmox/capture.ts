@@ -107,7 +107,7 @@ async function checkNoNamesake(
   const found = await pve.service(GuestService).find(...guestSelector(namesake))
   // No conflict if the other service's name matches several guests, because that service then backs up none of them.
   if (found.isErr()) return ok()
-  return fail('conflict', `VMID ${service.vmid} of ${service.name} is that of ${guest.name}, another service`, {
+  return fail('conflict', `VMID ${service.vmid} of ${service.name} belongs to another service, ${guest.name}`, {
     hint: 'Correct the VMID in the config file',
   })
 }

@@ -19,9 +19,9 @@ import type {Component} from '../../settings/component.js'
 type Config = Readonly<Record<string, unknown>>
 
 const REASONS: Readonly<Record<ExcludedDisk['reason'], string>> = {
-  'backup=0': 'its option backup is off',
+  'backup=0': 'its backup option is off',
   'bind mount': 'it is a folder of the node; back it up as a service of type generic',
-  'not asked for': 'mount points are backed up only with the option backup',
+  'not asked for': 'mount points are backed up only if their backup option is on',
 }
 const PASSED_THROUGH = 'it connects disks that Proxmox VE does not know; back them up from inside the VM'
 const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
@@ -82,7 +82,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
       if (reason === undefined) return {name, ...(identity !== '' && {identity})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
       if (name in pending && !excludedAfterRestart.has(name))
-        return {name, leftOut: 'its option backup takes effect after a restart', remedy: `${command} reboot ${vmid}`}
+        return {name, leftOut: 'its backup option takes effect after a restart', remedy: `${command} reboot ${vmid}`}
       const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
       return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
     })

@@ -78,7 +78,7 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
     const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
     const needs = yield* beyondLogin(pve, recorded)
     const text = [
-      `would bring ${backup.volume} back to the cluster, and restore it${over}`,
+      `would upload ${backup.volume} to the cluster, and restore it${over}`,
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
     return ok({preview: choice, text, warnings: [], ...confirmationFor(overwritten)})

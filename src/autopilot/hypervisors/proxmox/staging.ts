@@ -143,8 +143,8 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Asyn
       }
     }
 
-    return fail('not-found', ['the cluster has no storage for archives of backups', ...problems].join('; '), {
-      hint: 'Add one with content backup, e.g.: homelab proxmox storage set local --content backup',
+    return fail('not-found', ['the cluster has no storage for backup archives', ...problems].join('; '), {
+      hint: 'Add a storage with the content type backup, e.g.: homelab proxmox storage set local --content backup',
     })
   })
 }

@@ -193,7 +193,7 @@ class LenientRun {
       return undefined
     }
 
-    this.note(resource, {message: `comes back with an incomplete ${key}: ${message}`})
+    this.note(resource, {message: `is restored with an incomplete ${key}: ${message}`})
     // Drop only the missing references: a notification matcher keeps its other targets, and a user their other groups.
     const references = kindOf(resource).references?.(resource.id, settings) ?? []
     const missing = references.find((target) => target.key === key && message === `${titleOf(target)} does not exist`)
@@ -211,6 +211,6 @@ const valuesOf = ({differences = []}: ResourceReport): string =>
   differences.map(({after, key}) => `${key}: ${JSON.stringify(after)}`).join(', ')
 
 function disabledStorage({id}: Desired, reason: string): Omit<Note, 'subject'> {
-  const hint = `When it is available, run on the node: pvesm set ${shellWord(id)} --disable 0`
+  const hint = `When the storage is available, run on the node: pvesm set ${shellWord(id)} --disable 0`
   return {message: `is disabled: ${reason}`, hint}
 }

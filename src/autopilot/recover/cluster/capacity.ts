@@ -89,6 +89,6 @@ export function checkPrivileges(reader: ClusterReader, login: string): ResultAsy
       return ok(lacking.length === 0 ? [] : [note])
     })
   return missing(TO_RESTORE, 'it cannot restore guests').andThen((problems) =>
-    missing(TO_CONFIGURE, 'some settings will not come back').map((warnings) => ({problems, warnings})),
+    missing(TO_CONFIGURE, 'some settings will not be restored').map((warnings) => ({problems, warnings})),
   )
 }

@@ -84,7 +84,11 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     const homeless = placed.find(({mapped}) => mapped === undefined)?.storage
     if (occupant?.isSame === false) {
       const hint = 'Move that guest to another VMID and run the command again, or restore this one with a new VMID'
-      reason = {subject, message: `VMID ${vmid} belongs to ${guestLabel(occupant.guest)}, which is left alone`, hint}
+      reason = {
+        subject,
+        message: `VMID ${vmid} belongs to ${guestLabel(occupant.guest)}, which is left unchanged`,
+        hint,
+      }
     } else if (occupant === undefined && homeless !== undefined) {
       const hint = `Add a storage for guest disks, or choose one: --map storage:${shellWord(homeless)}=NAME`
       reason = {subject, message: `${node.name} has no active storage for the disks from ${homeless}`, hint}
@@ -166,13 +170,13 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
     without.push(key)
     const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
-    manual.push({subject, message: `comes back without ${key}: ${lack.reason}`, hint})
+    manual.push({subject, message: `is restored without ${key}: ${lack.reason}`, hint})
   }
 
   // vzdump skips an unused EFI disk, but the restore keeps its line, and a VM does not start with a missing volume.
   if ('efidisk0' in values && values['bios'] !== 'ovmf') {
     without.push('efidisk0')
-    manual.push({subject, message: 'comes back without efidisk0: it is only used and backed up with bios: ovmf'})
+    manual.push({subject, message: 'is restored without efidisk0: it is only used and backed up with bios: ovmf'})
   }
 
   const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)

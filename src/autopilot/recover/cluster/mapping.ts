@@ -36,7 +36,10 @@ export function parseUserMap(values: readonly string[], old: Names, available: N
     const [kind, other] = allowed.filter((candidate) => old[candidate].includes(from))
     if (kind === undefined) {
       const known = allowed.map((candidate) => `${candidate}s: ${listOf(old[candidate])}`).join('; ')
-      return invalid(`the old cluster had no ${prefix ?? 'storage, bridge or node'} ${from}`, `It had these ${known}`)
+      return invalid(
+        `the old cluster had no ${prefix ?? 'storage, bridge or node'} ${from}`,
+        `The old cluster had these ${known}`,
+      )
     }
 
     if (other !== undefined)

@@ -200,7 +200,7 @@ export class NetworkPlan {
     }
 
     this.plannedOn(node).set(name, applyPatch(base, patch))
-    if (lost.length > 0) this.note(node, name, `comes back without ${lost.join('; ')}`)
+    if (lost.length > 0) this.note(node, name, `is restored without ${lost.join('; ')}`)
     return name
   }
 
@@ -230,7 +230,7 @@ export class NetworkPlan {
   }
 
   private note(node: TargetNode, name: string, message: string): void {
-    const hint = `Review it: homelab proxmox network list --node ${node.name}`
+    const hint = `Review the network: homelab proxmox network list --node ${node.name}`
     this.manual.push({subject: `interface ${node.name}/${name}`, message, hint})
   }
 }

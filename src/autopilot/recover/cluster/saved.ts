@@ -33,7 +33,7 @@ export function patched(resource: Saved, patch: Patch): Saved {
  */
 export function readSaved(files: ReadonlyMap<string, string>): Result<{saved: Saved[]; manual: Note[]}, Failure> {
   if (files.size === 0) {
-    const message = 'the recovery bundle has no export, so users, permissions, jobs and the firewall do not come back'
+    const message = 'the recovery bundle has no export, so users, permissions, jobs and the firewall cannot be restored'
     return ok({saved: [], manual: [{subject: 'cluster', message}]})
   }
 

@@ -41,7 +41,7 @@ function addAcl(acl: Saved, translation: Translation, restored: Restored, select
   const {login, present} = translation.target
   const path = mappedPath(acl.id, translation, restored)
   if (path === undefined) {
-    selection.skip(acl, 'its guest or storage is not back')
+    selection.skip(acl, 'its guest or storage was not restored')
     return
   }
 
@@ -70,7 +70,7 @@ function addJob(saved: Saved, {nodes, saved: all, storages, target}: Translation
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
   if (storage === undefined) {
-    selection.skip(saved, `its storage ${oldStorage} is not back`)
+    selection.skip(saved, `its storage ${oldStorage} was not restored`)
     return
   }
 
@@ -109,7 +109,7 @@ function retentionOf(settings: Settings | undefined): boolean | undefined {
 function addReplication(job: Saved, {nodes}: Translation, restored: Restored, selection: Selection): void {
   const source = restored.get(job.id.split('-')[0] ?? '')
   const target = nodes.of(textOf(job.settings, 'target')).name
-  if (source === undefined) selection.skip(job, 'its guest is not back')
+  if (source === undefined) selection.skip(job, 'its guest was not restored')
   else if (source === target) selection.skip(job, 'replication needs a second node')
   else selection.add(patched(job, {target}))
 }
@@ -119,7 +119,7 @@ function addHa(resource: Saved, {nodes, target}: Translation, restored: Restored
   // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
   // no other node to take over.
   if (target.nodes.length === 1) selection.skip(resource, 'high availability needs several nodes')
-  else if (guests.some((sid) => !restored.has(sid.slice(3)))) selection.skip(resource, 'its guest is not back')
+  else if (guests.some((sid) => !restored.has(sid.slice(3)))) selection.skip(resource, 'its guest was not restored')
   else {
     const preferred = new Map<string, string>()
     for (const entry of splitList(resource.settings['nodes'])) {

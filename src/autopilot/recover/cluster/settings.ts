@@ -35,7 +35,8 @@ export class Selection {
     }
 
     this.resources.push(resource)
-    if (hadSecret(resource)) this.note(resource, 'needs its password or token again', 'Enter it in the web interface')
+    if (hadSecret(resource))
+      this.note(resource, 'needs its password or token again', 'Enter the secret in the web interface')
   }
 
   skip(resource: Saved, reason: string): void {
@@ -50,7 +51,7 @@ export class Selection {
   without(resource: Saved, keys: readonly string[], reason: string): Saved {
     const found = keys.filter((key) => key in resource.settings)
     const named = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
-    if (found.length > 0) this.note(resource, `comes back without ${named.join(', ')}: ${reason}`)
+    if (found.length > 0) this.note(resource, `is restored without ${named.join(', ')}: ${reason}`)
     return patched(resource, Object.fromEntries(found.map((key) => [key, null])))
   }
 }

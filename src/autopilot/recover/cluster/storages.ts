@@ -129,7 +129,7 @@ const accepts = (state: StorageState, content: string): boolean =>
 
 function obstacleOf({settings}: Saved): string | undefined {
   const type = textOf(settings, 'type')
-  if (type !== 'dir' && !SERVER_TYPES.has(type)) return `storages of the type ${type} need a setup on the node`
+  if (type !== 'dir' && !SERVER_TYPES.has(type)) return `storages of the type ${type} must be set up on the node`
   // Do not create a storage without its encryption key, because it would receive unencrypted backups.
   return Object.values(settings).some(isMasked) ? 'the export does not contain its key or mount password' : undefined
 }

@@ -55,7 +55,8 @@ export class Reach {
     const names = new Set([...(isTunnel ? [] : locations.ofHost(host).with), ...(place === undefined ? [] : [place])])
     const isThere = (other: string): boolean => hostLocation(other.toLowerCase()).with.some((alias) => names.has(alias))
 
-    if (names.has(HERE)) return {reason: `${name} is served by this machine; if its address is a tunnel, set its place`}
+    if (names.has(HERE))
+      return {reason: `${name} is served by this machine; if its address is a tunnel, set place for this copy`}
     if ([...nodes, ...guests.flatMap((guest) => guest.name ?? [])].some(isThere))
       return {reason: `${name} is served by a node or guest of the cluster`}
     const service = autopilot.settings.services.find((other) => {
@@ -85,7 +86,7 @@ export class Reach {
     // most guests.
     if (nodes.length + esxiHosts.length === 0 || address.isElsewhere || place !== undefined) return undefined
     return {
-      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set its place`,
+      reason: `${name} may be served by ${nodes.length > 0 ? 'the cluster' : 'an ESXi host'}; if it is a separate machine, set place for this copy`,
       isUncertain: true,
     }
   }

@@ -162,7 +162,7 @@ function onOfflineDisk(autopilot: Autopilot, target: Target, locations: Location
   if (!address.startsWith('/') || !locations.ofFolder(backup).with.includes(HERE)) return []
   const findings = catalog.openFindings(ALL_SERVICES)
   if (findings.some(({destination, kind}) => kind === 'shared-disk' && destination === name))
-    return [{problem: `${name} was not on a disk of its own`}]
+    return [{problem: `${name} was not on a separate disk`}]
 
   const outcomes: Outcome[] = []
   const last = failure?.isOffline === true ? newestIntact(autopilot, target) : undefined

@@ -62,7 +62,7 @@ export function checkNames(
     const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))
     if (foreign !== undefined) {
       return fail('conflict', `a project in ${foreign} uses the name ${record.compose?.name} on this host`, {
-        hint: 'Remove its containers with docker compose down, or restore the files with --to DIR',
+        hint: 'Remove the containers of that project with docker compose down, or restore the files with --to DIR',
       })
     }
 

@@ -33,7 +33,7 @@ export function obtainImage(image: RecordedImage, host: RemoteHost | undefined, 
     const present = yield* findImage([image.id, ...image.digests], host, programs)
     if (present !== undefined) return ok(present)
 
-    let reason = 'it did not come from a registry'
+    let reason = 'the image did not come from a registry'
     const platform = image.platform === undefined ? [] : [`--platform=${image.platform}`]
     for (const digest of image.digests) {
       const pulled = await programs.run({command: 'docker', args: ['pull', '--quiet', ...platform, digest], host})

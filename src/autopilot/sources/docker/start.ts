@@ -121,7 +121,7 @@ function composeUp(project: ComposeProject, {isRecorded, record}: Restoring, dae
   const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
   if (!hasContainers) return up()
   if (!hasInlineFiles) return up('--no-recreate')
-  const hint = 'Run docker compose up -d --force-recreate with the variables that it was started with.'
+  const hint = 'Run docker compose up -d --force-recreate with the variables that the project was started with.'
   return checkRecreatable(project, daemon.programs)
     .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
     .andThen(() => up('--force-recreate'))

@@ -55,7 +55,7 @@ printf ':%s\0' "$last"`
 
 const EMPTY = 'the dump is empty'
 const INCOMPLETE = 'the dump is incomplete or damaged'
-const NO_DUMP = 'the file contains a message instead of a dump'
+const NO_DUMP = 'the file contains an error message instead of a dump'
 
 export interface Contents {
   readonly isCompressed: boolean

@@ -145,7 +145,8 @@ function fromTemplate(definition: Definition): Recreate {
 
       if (present !== undefined && !isManaged(present.labels))
         return withoutUnraid('Unraid would delete the current container')
-      if (mounts.some((mount) => isAnonymousVolume(mount))) return withoutUnraid('it has an anonymous volume')
+      if (mounts.some((mount) => isAnonymousVolume(mount)))
+        return withoutUnraid('the container has an anonymous volume')
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)
 

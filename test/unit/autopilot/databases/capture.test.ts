@@ -98,7 +98,7 @@ esac`
     stub({tar: writingTar(), docker: docker()})
     await lab.backUp()
     expect(problems()).to.deep.equal([
-      'MongoDB in /mongo is not protected: it changed while its files were copied. Set consistency: pause for photos in the config file. Then run: homelab autopilot backup run photos',
+      'MongoDB in /mongo is not protected: the database changed while its files were copied. Set consistency: pause for photos in the config file. Then run: homelab autopilot backup run photos',
     ])
   })
 
@@ -132,7 +132,7 @@ esac`
     lab.service = {...lab.service, consistency: 'pause'}
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)
-    expect(problems().join()).to.contain('cannot copy it during a pause').and.contain('the daemon is gone')
+    expect(problems().join()).to.contain('cannot copy the database during a pause').and.contain('the daemon is gone')
   })
 
   it('fails if the container stays paused', async () => {
@@ -167,7 +167,7 @@ esac`
       docker: `case $1 in ps) echo abc ;; inspect) echo '${JSON.stringify(container)}' ;; cp) tar -cf - -C ${lab.source} app.db ;; esac`,
     })
     await lab.backUp()
-    expect(problems().join()).to.contain('its newest changes are in /app.db-wal')
+    expect(problems().join()).to.contain('the newest changes of the database are in /app.db-wal')
   })
 
   it('reports a declared server that cannot be dumped, and still backs up the files', async () => {

@@ -121,14 +121,14 @@ describe('findings and alerts', () => {
     it('a newly excluded disk is a problem with one alert, and one more when it is included again', async () => {
       lab.source().components = [{name: 'scsi1'}]
       const held = (await lab.night()).run
-      lab.source().components = [{name: 'scsi1', leftOut: 'its option backup is off'}]
+      lab.source().components = [{name: 'scsi1', leftOut: 'its backup option is off'}]
       const alerts: string[] = []
       for (let night = 0; night < 3; night++) {
         await lab.night()
         alerts.push(...(await lab.alerts()))
       }
 
-      const problem = 'scsi1 is not in the backup: its option backup is off'
+      const problem = 'scsi1 is not in the backup: its backup option is off'
       expect(alerts).to.have.length(1)
       expect(alerts[0]).to.contain(`backup_failed db: ${problem}`)
       expect(lab.status()).to.include({state: 'problem', backup: 'ok', problem})

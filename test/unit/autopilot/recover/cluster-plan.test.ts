@@ -170,7 +170,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     })
     expect(guests[0]).to.deep.include({state: 'restore', without: ['mp0']})
     const note = manual.find(({subject}) => subject === 'lxc 200')
-    expect(note?.message).to.equal('comes back without mp0: /mnt/media/films does not exist')
+    expect(note?.message).to.equal('is restored without mp0: /mnt/media/films does not exist')
     expect(note?.hint).to.contain('pct set 200 --mp0 /mnt/media/films,mp=/films')
   })
 

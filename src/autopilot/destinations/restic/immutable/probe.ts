@@ -79,7 +79,7 @@ function probeS3(address: string, login: Login): Async<ProbeResult> {
     // store backups cannot read it.
     const {body, status} = yield* bucket.policy()
     const isAdministrator = status === 200 && body.includes('"Statement"')
-    return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove it') : REFUSED)
+    return ok(isAdministrator ? allowed('reading the bucket policy, so they can probably remove that policy') : REFUSED)
   })
 }
 
@@ -91,7 +91,8 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
   return safeTry(async function* () {
     if ((yield* request('GET')).status !== 200) {
       const created = yield* request('PUT', CONTENTS)
-      if (!isSuccess(created)) return fail('refused', `cannot store the probe: the server returned ${created.status}`)
+      if (!isSuccess(created))
+        return fail('refused', `cannot store the test file: the server returned ${created.status}`)
     }
 
     const overwritten = yield* request('PUT', CONTENTS)
@@ -99,7 +100,7 @@ function probeObject(request: SendToObject): Async<ProbeResult> {
     if (!(yield* isRefusal(overwritten))) return ok(allowed('overwriting files'))
     // Check that the probe can be read, because a server would also refuse the deletion for a wrong login.
     const {body, status} = yield* request('GET')
-    return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the probe: the server returned ${status}`)
+    return body === CONTENTS ? ok(REFUSED) : fail('refused', `cannot read the test file: the server returned ${status}`)
   })
 }
 

@@ -30,7 +30,7 @@ export function repositoryFolder(address: string, cwd: string): Result<string, F
   const folder = path.resolve(cwd, address)
   if (['config', 'keys'].every((name) => fs.existsSync(path.join(folder, name)))) return ok(folder)
   if (/^[a-z][a-z\d]+:/.test(address)) {
-    return fail('not-supported', `cannot see when files arrived in ${withoutLogin(address)}`, {
+    return fail('not-supported', `cannot determine when files were uploaded to ${withoutLogin(address)}`, {
       hint: 'The dates inside backups can be forged. Run this command on the server, with the folder of the repository',
     })
   }

@@ -74,7 +74,7 @@ export function planPrune(context: PruneContext, rules: ArrivalRules): Async<Pru
 
 /** Returns the next step after signs of a break-in. */
 export function quarantineHint(folder: string): string {
-  return `After a break-in, move the later files away first: homelab autopilot repository quarantine ${shellWord(folder)} --after WHEN`
+  return `After a break-in, first quarantine the files that were uploaded since: homelab autopilot repository quarantine ${shellWord(folder)} --after WHEN`
 }
 
 function explain(failed: Failure, folder: string): Failure {

@@ -71,7 +71,9 @@ export class Esxi {
    */
   task(call: SoapCall): Async<XmlNode | undefined> {
     return this.call(call)
-      .andThen((task) => (task ? this.awaitTask(task.ref, call.action) : fail('protocol-error', 'no task was started')))
+      .andThen((task) =>
+        task ? this.awaitTask(task.ref, call.action) : fail('protocol-error', 'the ESXi host did not start a task'),
+      )
       .andThen((info) =>
         info.textAt('state') === 'success'
           ? ok(info.find('result'))

@@ -115,7 +115,10 @@ export class Session {
           const reply = decodeReply(body.toString())
           if (reply?.name === 'Fault') return err(soapFailure(action, reply))
           if (reply === undefined || response.statusCode !== 200)
-            return fail('protocol-error', `${host.address} does not answer like ESXi (HTTP ${response.statusCode})`)
+            return fail(
+              'protocol-error',
+              `${host.address} did not answer like an ESXi host (HTTP ${response.statusCode})`,
+            )
           const cookies = response.headers['set-cookie'] ?? []
           const renewed = cookies.find((line) => line.startsWith('vmware_soap_session='))?.split(';')[0]
           return ok({reply, cookie: renewed ?? cookie})

@@ -108,7 +108,7 @@ export function findVm(esxi: Esxi, settings: EsxiVmSettings): Async<Vm> {
     if (inventory.invalid.length === 0) return fail('not-found', `${esxi.name} has no VM named ${name}`)
     const invalid = inventory.invalid.join(', ')
     return fail('not-found', `the state of ${name} is unknown, because ${esxi.name} has invalid VMs: ${invalid}`, {
-      hint: 'Check their datastores in the ESXi Host Client',
+      hint: 'Check the datastores of those VMs in the ESXi Host Client',
       details: {invalid: inventory.invalid},
     })
   })

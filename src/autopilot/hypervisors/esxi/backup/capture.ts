@@ -30,7 +30,7 @@ export function checkVm(esxi: Esxi, vm: Vm): Async<Hardware> {
   return readHardware(esxi, vm.ref).andThen((hardware) =>
     hardware.needsKeys
       ? fail('not-supported', `cannot back up ${vm.name}: ${NEEDS_KEYS}`, {
-          hint: 'Back up its files from inside the guest, and set backup: false',
+          hint: 'Back up the files from inside the guest, and set backup: false',
         })
       : ok(hardware),
   )

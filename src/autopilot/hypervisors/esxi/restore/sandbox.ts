@@ -118,7 +118,7 @@ function watchBoot(esxi: Esxi, vm: Vm, expectsTools: boolean): Async<string> {
   const late = 'VMware Tools have not started within 10 minutes, although they ran in the original'
   const poll = (): Async<string | undefined> =>
     refresh(esxi, vm).andThen(({hasTools, isRunning}) => {
-      if (!isRunning) return fail('check-failed', 'the VM has stopped again')
+      if (!isRunning) return fail('check-failed', 'the VM stopped after it was started')
       return ok(hasTools ? 'VMware Tools are running' : undefined)
     })
   return esxi.waitFor(expectsTools ? BOOT_MS : RUN_MS, late, poll).orElse((failed) => {

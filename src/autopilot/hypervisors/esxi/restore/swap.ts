@@ -54,7 +54,11 @@ export function abandon(esxi: Esxi, swap: Swap, cause: Failure): Async<never> {
     const back = original === undefined ? ok() : await bringBack(esxi, original, wasRunning)
     if (back.isErr() && original !== undefined) {
       const message = `${cause.message}. The original VM could not be put back: ${back.error.message}`
-      return err({kind: 'rollback-failed', message, hint: `Its files are unchanged: ${formatPath(original.vmx)}`})
+      return err({
+        kind: 'rollback-failed',
+        message,
+        hint: `The files of the original VM are unchanged: ${formatPath(original.vmx)}`,
+      })
     }
 
     onDiscard()

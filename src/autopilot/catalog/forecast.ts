@@ -126,7 +126,7 @@ export function needOf(
   const steps = history
     .slice(1)
     .map((receipt, index) => (receipt.sizeBytes - history[index]!.sizeBytes) / (places[index + 1]! - places[index]!))
-  const growth = typical(steps) ?? 0
+  const growth = trimmedMean(steps) ?? 0
   const need = {
     sizeBytes,
     place: places.at(-1) ?? 0,
@@ -140,7 +140,7 @@ export function needOf(
   const replacing = (bytes: number) => (distance: number) =>
     Math.min(sizeBytes, bytes * Math.sqrt(distance)) * ratios.chunks
   // Skip the oldest backup: it may be the initial one, in which all data was new.
-  const added = typical(history.slice(1).flatMap(({addedBytes}) => addedBytes ?? []))
+  const added = trimmedMean(history.slice(1).flatMap(({addedBytes}) => addedBytes ?? []))
   if (added !== undefined)
     return {...need, changes: 'backups', replaced: replacing(Math.max(0, added - Math.max(0, growth)))}
   const byTimes = replacedByTimes(present?.files ?? [], need, clock)
@@ -150,7 +150,7 @@ export function needOf(
 }
 
 /** Returns the mean without the most extreme value, so that one import or cleanup is not expected again every night. */
-function typical(values: readonly number[]): number | undefined {
+function trimmedMean(values: readonly number[]): number | undefined {
   const usual = values.toSorted((a, b) => Math.abs(a) - Math.abs(b)).slice(0, -1)
   return usual.length === 0 ? undefined : sum(usual) / usual.length
 }
@@ -159,7 +159,7 @@ function typical(values: readonly number[]): number | undefined {
  * Files of at least this size are assumed to change only partly. Without an earlier backup, the real amount is unknown.
  */
 const LARGE_BYTES = 8 * 1024 * 1024
-const CHANGED_PART = 0.1
+const CHANGED_SHARE_OF_LARGE_FILES = 0.1
 /**
  * Assumed share of the data that changes from one backup to the next if nothing is known. The large collections of files in a
  * homelab are photos and other media, which are hardly ever modified.
@@ -180,7 +180,9 @@ function replacedByTimes(
     files.filter(({changedAt}) => changedAt > now - distance * intervalMs)
   if (total === 0 || sum(since(1).map(({sizeBytes}) => sizeBytes)) > total / 2) return undefined
   return (distance) => {
-    const parts = since(distance).map(({sizeBytes}) => (sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_PART))
+    const parts = since(distance).map(({sizeBytes}) =>
+      sizeBytes < LARGE_BYTES ? sizeBytes : sizeBytes * CHANGED_SHARE_OF_LARGE_FILES,
+    )
     // Subtract the growth: newly added data increases the total size, but replaces no older data.
     return Math.max(0, (sum(parts) / total) * stored - Math.max(0, chunkGrowth) * distance)
   }

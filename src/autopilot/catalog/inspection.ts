@@ -87,7 +87,8 @@ export function inspect(input: InspectionInput): Inspection {
   const latest = previous && comparisonWith(previous)
   const isDeclaredVolatile = volatileTest(input.volatile, input.previous?.files ?? files ?? [])
   const serverPaths = pathsJudgedByRows(components, input.earlier ?? [])
-  const isVolatile = (path: string) => isDeclaredVolatile(path) || isWithinAny(path, serverPaths) || isDescription(path)
+  const isVolatile = (path: string) =>
+    isDeclaredVolatile(path) || isWithinAny(path, serverPaths) || isMetadataFile(path)
   const isRoutine = routineTest(history.turnovers ?? [], grouping(history.reportedTrees ?? []), latest)
   const wasConfigured = (path: string) =>
     history.configuredPaths === undefined ? configuredPaths.length > 0 : isWithinAny(path, history.configuredPaths)
@@ -142,7 +143,7 @@ function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Ho
   }
 }
 
-function isDescription(path: string): boolean {
+function isMetadataFile(path: string): boolean {
   return parentOf(path) === METADATA_FOLDER
 }
 

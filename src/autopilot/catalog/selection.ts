@@ -66,14 +66,14 @@ export function selectBackup(backups: readonly Backup[], choice: BackupChoice, n
     const named = backups.filter((backup) => backup.id === id || shortBackupId(backup.id) === id)
     // Anyone who can write to the destination can plant a backup with the same short ID.
     const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)
-    return isAmbiguous ? undefined : named.sort((a, b) => distrust(a) - distrust(b))[0]
+    return isAmbiguous ? undefined : named.sort((a, b) => distrustRank(a) - distrustRank(b))[0]
   }
 
   // The real age of a backup with a date in the future is unknown.
-  const rank = (backup: Backup): number => 2 * distrust(backup) + Number(isInFuture(backup.time, now))
+  const rank = (backup: Backup): number => 2 * distrustRank(backup) + Number(isInFuture(backup.time, now))
   let best: Backup | undefined
   for (const backup of backups) {
-    if (backup.time > before || distrust(backup) === NEVER) continue
+    if (backup.time > before || distrustRank(backup) === NEVER_SELECTED_RANK) continue
     if (best === undefined || rank(backup) < rank(best) || (rank(backup) === rank(best) && isNewer(backup, best)))
       best = backup
   }
@@ -83,7 +83,7 @@ export function selectBackup(backups: readonly Backup[], choice: BackupChoice, n
 
 /** True for a backup of the service itself with no known fault. */
 export function isTrusted(backup: Backup): boolean {
-  return distrust(backup) === 0
+  return distrustRank(backup) === 0
 }
 
 /**
@@ -102,11 +102,11 @@ export function isNewer(backup: Receipt, other: Receipt): boolean {
   return backup.run !== other.run && backup.time > other.time
 }
 
-const NEVER = 4
+const NEVER_SELECTED_RANK = 4
 
-function distrust({from, mayBeIntact, state, wasRejected}: Backup): number {
-  if (wasRejected) return NEVER
-  if (state === 'damaged') return mayBeIntact ? 3 : NEVER
+function distrustRank({from, mayBeIntact, state, wasRejected}: Backup): number {
+  if (wasRejected) return NEVER_SELECTED_RANK
+  if (state === 'damaged') return mayBeIntact ? 3 : NEVER_SELECTED_RANK
   if (state === 'unknown') return 2
   return from === undefined ? 0 : 1
 }

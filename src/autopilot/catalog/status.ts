@@ -98,7 +98,7 @@ export function serviceStatus(
     const targets = service.backup ? copyTargets(settings, [service]) : []
     const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
     const copies = copied.map(({status, target}) => copyStatus(state, target, status))
-    const findings = service.backup ? allFindings.filter((finding) => concerns(finding, service, targets)) : []
+    const findings = service.backup ? allFindings.filter((finding) => concernsService(finding, service, targets)) : []
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     // Health checks from before a guest was deleted no longer matter.
@@ -173,7 +173,7 @@ export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatu
 export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
   if (!service.backup) return []
   const copies = copyTargets(settings, [service])
-  return catalog.openFindings().filter((finding) => concerns(finding, service, copies))
+  return catalog.openFindings().filter((finding) => concernsService(finding, service, copies))
 }
 
 export function findingStatus(finding: Finding, now: number): FindingStatus {
@@ -263,7 +263,7 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
   return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
 }
 
-function concerns(
+function concernsService(
   {destination, kind, service, subject}: Finding,
   {name}: ServiceSettings,
   copies: readonly Target[],

@@ -9,7 +9,7 @@ const NOT_TESTABLE = 'not-testable'
 export const NOT_TESTABLE_PREFIX = 'not testable: '
 
 /** Failure kinds caused by the login, the cluster or this machine. They say nothing about the backup under test. */
-const ABOUT_ENVIRONMENT: ReadonlySet<unknown> = new Set<Failure['kind']>([
+const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind']>([
   'authentication',
   'certificate-changed',
   'certificate-untrusted',
@@ -40,7 +40,7 @@ export function notTestable(failed: Failure): Failure {
 
 /** True if the failure of a restore test says nothing about the backup. */
 export function isNotTestable(failed: Failure): boolean {
-  return ABOUT_ENVIRONMENT.has(failed.kind) || failed.details?.['reason'] === NOT_TESTABLE || isAway(failed)
+  return ENVIRONMENT_FAILURES.has(failed.kind) || failed.details?.['reason'] === NOT_TESTABLE || isAway(failed)
 }
 
 export interface TestHistory {
@@ -72,7 +72,7 @@ export function testHistory(state: AutopilotState, service: string): TestHistory
 function obstacleOf({outcome, result = {}, run, state}: ServiceStep): string | undefined {
   if (state !== 'done') return `run ${run} has not finished`
   const {hint, kind, message, reason} = result
-  const hasFailed = outcome === 'failed' && reason !== NOT_TESTABLE && !ABOUT_ENVIRONMENT.has(kind)
+  const hasFailed = outcome === 'failed' && reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)
   if (outcome === 'ok' || hasFailed) return undefined
   return [String(message).replace(NOT_TESTABLE_PREFIX, ''), hint].filter(Boolean).join('. ')
 }

@@ -16,7 +16,7 @@ const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$s
  * original, and prints their suffixes. A container may have written them, so only regular files are accepted.
  * $1: folder with the copy, $2: the original, $3: its path in the staging folder
  */
-const PLACE = `mkdir -p -- "\${3%/*}" || exit
+const MOVE_TO_STAGE = `mkdir -p -- "\${3%/*}" || exit
 for suffix in '' ${JOURNALS.join(' ')}; do
   file=$1/copy$suffix
   [ -z "$suffix" ] || [ -s "$file" ] || continue
@@ -57,7 +57,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): A
   return safeTry(async function* () {
     yield* host.run(EMPTY_FOLDER, {args: [work]})
     const checked = await withSqliteTool(path, work, host, (shell, file) => copyAndCheck(file, work, shell))
-    const placed = await checked.asyncAndThen(() => host.run(PLACE, {args: [work, path, folder + path]}))
+    const placed = await checked.asyncAndThen(() => host.run(MOVE_TO_STAGE, {args: [work, path, folder + path]}))
     // Delete the failed copy, so that it does not use up the space that the next one needs.
     await host.run('rm -rf -- "$1"', {args: [work]})
     const suffixes = (yield* placed).match(/(?<=^suffix).*$/gm) ?? []

@@ -46,13 +46,14 @@ export function captureDatabases(
     const activityOf = yield* readActivity(databases, stage.host)
     const outcomes: Outcome[] = []
     for (const database of databases) {
-      const captured = await withOwnTools(database, activityOf(database), stage, options)
+      const captured = await captureWithEngineTools(database, activityOf(database), stage, options)
       if (captured.isErr() && captured.error.kind === 'unreachable') return err(captured.error)
-      outcomes.push(captured.isOk() ? captured.value : withoutTools(database, captured.error))
+      outcomes.push(captured.isOk() ? captured.value : captureUnreachableServer(database, captured.error))
     }
 
     const inUse = outcomes.filter((outcome) => needsInterruption(outcome, activityOf(outcome.database)))
-    const copied = stage.service.consistency === undefined ? [] : yield* duringInterruption(inUse, stage, options)
+    const copied =
+      stage.service.consistency === undefined ? [] : yield* captureDuringInterruption(inUse, stage, options)
     const best = outcomes.map((outcome) => copied.find(({database}) => database === outcome.database) ?? outcome)
     return reportHiddenWals(best, stage.host)
   })
@@ -91,7 +92,7 @@ export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage)
   )
 }
 
-function withOwnTools(
+function captureWithEngineTools(
   database: Database,
   activity: Activity,
   stage: Stage,
@@ -123,7 +124,7 @@ function withOwnTools(
  * Decides how to capture a database server that cannot be reached. It may be stopped, and its files are then safe to
  * read.
  */
-function withoutTools(database: Database, obstacle: Failure): Outcome {
+function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
   return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
 }
 
@@ -142,7 +143,7 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Outcome
  * Copies the files of these databases to the staging folder during a single pause or stop. Returns the updated
  * outcomes.
  */
-function duringInterruption(
+function captureDuringInterruption(
   outcomes: readonly Outcome[],
   stage: Stage,
   {onNotResumed}: CaptureOptions,

@@ -22,7 +22,7 @@ ls -A -- "$1"`
 const SUBDIRECTORY = '.homelab-loading'
 const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
 chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
-const HAND_OVER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
+const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
  * Shell script that gives the user `$1` (`UID:GID`) a name. A container may run with an ID that its image does not
  * know, but initdb needs a name.
@@ -86,7 +86,7 @@ function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: stri
   return safeTry(async function* () {
     if (image === undefined) {
       const isRoot = yield* isRootOn(host)
-      if (isRoot) yield* host.run(HAND_OVER, {args: [user, directory]})
+      if (isRoot) yield* host.run(CHANGE_OWNER, {args: [user, directory]})
       const shell = isRoot ? userShell(host, user, directory) : new Shell(host.programs, host.host, directory)
       return loadAndCompare(dump, folder, shell)
     }
@@ -94,7 +94,7 @@ function loadIntoEmpty({dump, folder, image}: Load, directory: string, key: stri
     const inside = container?.path ?? '/scratch'
     return withScratchContainer({key, image, mounts: new Map([[directory, inside]])}, host, (id) =>
       containerShell(host, id, '0:0', inside)
-        .run(`${NAME_USER}\n${HAND_OVER}`, {args: [user, inside]})
+        .run(`${NAME_USER}\n${CHANGE_OWNER}`, {args: [user, inside]})
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, inside))),
     )
   })
@@ -110,7 +110,7 @@ export function loadAsNobody({dump, folder}: Load, host: Shell): Async<string> {
       return fail('not-supported', 'without a container, only root can isolate a temporary database server')
     const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
     const loaded = host
-      .run(HAND_OVER, {args: [NOBODY, directory]})
+      .run(CHANGE_OWNER, {args: [NOBODY, directory]})
       .andThen(() => loadAndCompare(dump, folder, userShell(host, NOBODY, directory, ['unshare', '--net'])))
     const lasting = new Shell(host.programs.lasting(), host.host, undefined)
     return withCleanup(loaded, async () => lasting.run('rm -rf -- "$1"', {args: [directory]}))

@@ -14,7 +14,7 @@ import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 const MARKER = '.homelab-backups'
 const MAX_MARKER_BYTES = 4096
 /** How long to wait for a folder to respond. It is long enough for a sleeping disk or server to wake up. */
-const ANSWER_MS = 20_000
+const RESPONSE_TIMEOUT_MS = 20_000
 /** The errors of a mount whose disk or server has disappeared. */
 const DISCONNECTED = new Set(['EHOSTDOWN', 'EHOSTUNREACH', 'EIO', 'ENODEV', 'ENOTCONN', 'ENXIO', 'ESTALE', 'ETIMEDOUT'])
 
@@ -49,14 +49,16 @@ export function openMarkedFolder(
     const mayWrite = autopilot.installation.folderUse !== 'read'
     const isFirstUse = autopilot.state.rootId(root) === undefined
     let id = yield* readMarker(root)
-    if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(otherDisk(root, destination))
+    if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(wrongDiskFailure(root, destination))
     if (id === undefined) yield* requireMounted(root, destination)
     if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
-    if (id !== undefined && isFirstUse && mayWrite) remember(root, id, autopilot)
+    if (id !== undefined && isFirstUse && mayWrite) recordMarkerId(root, id, autopilot)
 
     const device = yield* attempt(root, 'read', () => deviceOf(root))
     const check = (): Result<void, Failure> =>
-      readMarker(root).andThen((now) => (id === undefined || now === id ? ok() : err(otherDisk(root, destination))))
+      readMarker(root).andThen((now) =>
+        id === undefined || now === id ? ok() : err(wrongDiskFailure(root, destination)),
+      )
     return ok({...(id !== undefined && {medium: printable(id)}), device, check})
   })
 }
@@ -72,7 +74,7 @@ export function adoptFolder(root: string, autopilot: Autopilot): Async<void> {
     yield* await autopilot.part(FolderProbes).probe(root)
     yield* attempt(root, 'write to', () => removeInvalidMarker(root))
     const id = (yield* readMarker(root)) ?? (yield* writeMarker(root))
-    remember(root, id, autopilot)
+    recordMarkerId(root, id, autopilot)
     return ok()
   })
 }
@@ -99,7 +101,7 @@ class FolderProbes {
   readonly #answers = new Map<string, Promise<boolean>>()
 
   async probe(root: string): Promise<Result<void, Failure>> {
-    const answer = this.#answers.get(root) ?? doesAnswer(root, ANSWER_MS)
+    const answer = this.#answers.get(root) ?? doesAnswer(root, RESPONSE_TIMEOUT_MS)
     this.#answers.set(root, answer)
     return (await answer) ? ok() : err(unreachable(root))
   }
@@ -109,7 +111,7 @@ class FolderProbes {
  * Records a marker ID as valid for a folder. The first ID is stored under the folder's path, and each further one under
  * its own key.
  */
-function remember(root: string, id: string, {state}: Autopilot): void {
+function recordMarkerId(root: string, id: string, {state}: Autopilot): void {
   state.setRootId(state.rootId(root) === undefined ? root : adoptionKey(root, id), id)
 }
 
@@ -182,7 +184,7 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
   })
 }
 
-function otherDisk(root: string, destination: Named): Failure {
+function wrongDiskFailure(root: string, destination: Named): Failure {
   return failure('refused', `${root} is not the folder that holds the earlier backups; is its disk connected?`, {
     hint: `Check whether the disk is mounted. To use a new disk, mount it and run: ${adoptCommand(destination)}`,
     details: {reason: 'folder-away', root},

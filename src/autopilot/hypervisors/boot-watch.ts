@@ -11,7 +11,7 @@ const PAUSE_MS = 2000
 
 const LOGIN = /\blogin: *$/im
 /** Matches the messages that firmware, boot loaders and Linux print if the system cannot start. */
-const BROKEN =
+const BOOT_FAILURE =
   /no bootable (?:device|option)|UEFI interactive shell|grub rescue>|kernel panic|emergency mode|you are in rescue mode|\(initramfs\)/i
 
 /** A started VM in which no program can be run. */
@@ -34,7 +34,7 @@ export function watchBoot(
   async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
     if (await vm.hasStopped()) return fail('check-failed', 'the VM stopped after it was started')
     const text = await vm.readConsole()
-    const [problem] = BROKEN.exec(text) ?? []
+    const [problem] = BOOT_FAILURE.exec(text) ?? []
     if (problem !== undefined) return fail('check-failed', `the serial console of the VM shows "${problem}"`)
     return LOGIN.test(text) ? ok('login on the serial console') : undefined
   }

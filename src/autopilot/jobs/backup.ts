@@ -139,7 +139,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
     const target = primaryTarget(settings, service)
     return safeTry(async function* () {
       const unfinished = unfinishedRestore(autopilot, service)
-      if (unfinished !== undefined && !accept) return err(notRestored(service.name, unfinished))
+      if (unfinished !== undefined && !accept) return err(unfinishedRestoreFailure(service.name, unfinished))
       state.closeRestores(service.name, run)
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
@@ -152,7 +152,8 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, accept, isResumed}))
       const {receipt} = made
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
-      if (made.cleanupFailure !== undefined) return err(notStarted(service.name, receipt.id, made.cleanupFailure))
+      if (made.cleanupFailure !== undefined)
+        return err(stillStoppedFailure(service.name, receipt.id, made.cleanupFailure))
 
       const leftOut = (receipt.components ?? []).filter((component) => component.leftOut && !component.isIntended)
       const result = {
@@ -268,7 +269,7 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
  * Returns the failure for a backup that an unfinished restore blocks. Half-restored data must not become the newest
  * backup.
  */
-function notRestored(name: string, {run, service}: ServiceStep): Failure {
+function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Failure {
   const whose = service === name ? 'its restore' : `the restore of ${service}, which has the same files,`
   return failure('refused', `${name} was not backed up, because ${whose} was not completed`, {
     hint: `To complete it: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
@@ -276,7 +277,7 @@ function notRestored(name: string, {run, service}: ServiceStep): Failure {
   })
 }
 
-function notStarted(name: string, backup: string, {message}: Failure): Failure {
+function stillStoppedFailure(name: string, backup: string, {message}: Failure): Failure {
   return failure('task-failed', `${name} was backed up, but may still be stopped: ${message}`, {
     hint: 'Check whether the service is running, and start it if necessary',
     details: {backup},

@@ -28,7 +28,7 @@ export function knownBackups({catalog}: Autopilot, target: Target): Backup[] {
     const backup = recordedBackup(name, replica)
     if (backup === undefined) return []
     const heldBy = holders.flatMap(({held, id}) => (held.includes(replica) ? id : []))
-    return withPlace(target, heldBy.length === 0 ? backup : {...backup, heldBy})
+    return withDestinationName(target, heldBy.length === 0 ? backup : {...backup, heldBy})
   })
 }
 
@@ -47,7 +47,7 @@ export function isSeen({catalog, settings, timing}: Autopilot, target: Target): 
 /** Scans a target and returns its backups, including foreign ones, newest first. Fails like `scanTarget`. */
 export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
   return scanTarget(autopilot, target, options).map(({foreign}) =>
-    [...knownBackups(autopilot, target), ...foreign.map((backup) => withPlace(target, backup))].sort(
+    [...knownBackups(autopilot, target), ...foreign.map((backup) => withDestinationName(target, backup))].sort(
       (a, b) => b.time - a.time,
     ),
   )
@@ -74,7 +74,7 @@ export function chooseBackup(
     const failures = new Map<Target, Failure>()
     const best = () => selectBackup(found, choice, timing.now())
     for (const target of targets) {
-      if (!mayHaveBetter(autopilot, target, best(), choice)) continue
+      if (!mayHaveBetterBackup(autopilot, target, best(), choice)) continue
       const listed = await listBackups(autopilot, target, {withOthers: target === primary && choice.id !== undefined})
       if (listed.isOk()) found.push(...listed.value)
       else failures.set(target, listed.error)
@@ -163,7 +163,12 @@ export function formerAddressHint({catalog, timing}: Autopilot, target: Target):
   return `Earlier backups of ${target.service.name} are in ${addresses.join(' and ')}. To use them, pass the previous config file to --file`
 }
 
-function mayHaveBetter(autopilot: Autopilot, target: Target, best: Backup | undefined, choice: BackupChoice): boolean {
+function mayHaveBetterBackup(
+  autopilot: Autopilot,
+  target: Target,
+  best: Backup | undefined,
+  choice: BackupChoice,
+): boolean {
   const {catalog, settings, timing} = autopilot
   const {before = Infinity, id} = choice
   if (best === undefined) return true
@@ -209,6 +214,6 @@ function targetOf({settings}: Autopilot, service: ServiceSettings, {place}: Pick
   return copy ?? primaryTarget(settings, service)
 }
 
-function withPlace({destination}: Target, backup: Backup): Backup {
+function withDestinationName({destination}: Target, backup: Backup): Backup {
   return destination.isPrimary ? backup : {...backup, place: destination.name}
 }

@@ -208,7 +208,7 @@ export function bundleNotes(autopilot: Autopilot): string[] {
     const beside = stored.filter(({destination}) => destination.name === name)
     const backupTime = Math.max(...beside.flatMap((other) => newestIntact(autopilot, other)?.time ?? []))
     if (!Number.isFinite(backupTime) || catalog.scan(target)?.failure !== undefined) return []
-    const where = placeOf(target)
+    const where = destinationLabel(target)
     const newest = newestIntact(autopilot, target)
     const step = `to store it: homelab autopilot backup run ${target.service.name}`
     const checked = state.rootId(checkKey(target))
@@ -226,11 +226,11 @@ export function keptBundleNotes({settings, state}: Autopilot): string[] {
     .filter((target) => state.rootId(checkKey(target)) === KEPT)
     .map(
       (target) =>
-        `the recovery bundle in ${placeOf(target)} is not updated, because it has guests that the cluster lacks. ${LOST_GUESTS_STEP}`,
+        `the recovery bundle in ${destinationLabel(target)} is not updated, because it has guests that the cluster lacks. ${LOST_GUESTS_STEP}`,
     )
 }
 
-function placeOf({destination: {isPrimary, name}}: Target): string {
+function destinationLabel({destination: {isPrimary, name}}: Target): string {
   return isPrimary ? 'the primary destination' : name
 }
 

@@ -143,7 +143,7 @@ function recordListing(autopilot: Autopilot, target: Target, listing: Listing, b
 
   const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
   const gone = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
-  recordGone(autopilot, target, gone, listing.prunesItself === true)
+  recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true)
   recoverRecords(autopilot, target, adopted, receipts)
   reviewTarget(autopilot, target)
   return foreign
@@ -190,7 +190,12 @@ function recordListed({catalog, timing}: Autopilot, target: Target, listed: List
  * Removes expectedly deleted replicas from the catalog. Other deleted replicas stay recorded as missing until the user
  * acknowledges them.
  */
-function recordGone(autopilot: Autopilot, target: Target, gone: readonly Replica[], prunesItself: boolean): void {
+function recordDeletedReplicas(
+  autopilot: Autopilot,
+  target: Target,
+  gone: readonly Replica[],
+  prunesItself: boolean,
+): void {
   const {catalog, settings, timing} = autopilot
   const {destination, service} = target
   const newlyGone = gone.filter((replica) => assess(replica).condition !== 'missing')

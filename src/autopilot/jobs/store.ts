@@ -16,7 +16,7 @@ import {freeUp} from './maintenance.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 
 /** Free space must have grown by this factor to justify a second attempt. */
-const MIN_GAIN = 1.1
+const MIN_FREE_SPACE_GAIN = 1.1
 
 /** The options of a run that stores backups or copies. */
 export interface StoreOptions extends RunOptions {
@@ -57,14 +57,14 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     if (sent.isErr() && sent.error.kind === 'no-capacity') {
       const deleted = await freeUp(autopilot, target, destination)
       // With no more space than before, another attempt would take as long and fail in the same way.
-      if (deleted > 0 || ((await free()) ?? 0) > freeBefore * MIN_GAIN) {
+      if (deleted > 0 || ((await free()) ?? 0) > freeBefore * MIN_FREE_SPACE_GAIN) {
         sent = await attempt()
         if (sent.isErr() && sent.error.kind === 'no-capacity') await freeUp(autopilot, target, destination)
       }
     }
 
     if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
-      return err(withSpaceFacts(autopilot, target, destination, sent.error, await free()))
+      return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
     // A failed upload may have revealed damage in the repository.
     if (sent.isErr() && sent.error.kind === 'check-failed') await scanTarget(autopilot, target)
     return sent
@@ -72,7 +72,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
 }
 
 /** Adds backup sizes and a next step to the failure for a full disk. */
-function withSpaceFacts(
+function withSpaceDetails(
   {catalog}: Autopilot,
   target: Target,
   {folder, isPooled}: Destination,

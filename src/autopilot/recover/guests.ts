@@ -40,7 +40,7 @@ export function planWithGuests(
       saved: {vmid, type, node, savedConfig, ...defined({bytes: found.backup?.sizeBytes})},
     }
   })
-  const ssh = remembered(nodeShell(autopilot))
+  const ssh = cachedShell(nodeShell(autopilot))
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const request = {exportFiles: bundle.exportFiles, guests: wanted.map(({saved}) => saved), map}
@@ -142,7 +142,7 @@ async function transferObstacle(
 }
 
 /** Caches the results of SSH commands, because each connection to an unreachable node waits for its timeout. */
-function remembered(ssh: NodeShell): NodeShell {
+function cachedShell(ssh: NodeShell): NodeShell {
   const answers = new Map<string, ReturnType<NodeShell>>()
   return (node, words) => {
     const key = JSON.stringify([node, words])

@@ -13,7 +13,7 @@ import type {BundledGuest} from './bundle.js'
 const READS = 4
 
 /** The last known facts about a guest, with the backup that its configuration is from. */
-type Remembered = BundledGuest & {readonly volume?: string}
+type CachedGuest = BundledGuest & {readonly volume?: string}
 
 /**
  * Describes the guests that are backed up. A guest that is missing or on an offline node keeps its last description, because its
@@ -30,7 +30,9 @@ export function bundledGuests(autopilot: Autopilot, withConfigs: boolean): Async
 
     async function describe(service: ServiceSettings): Promise<BundledGuest | undefined> {
       const key = `bundled guest ${service.name} ${settings.file}`
-      const before = Result.fromThrowable(() => JSON.parse(state.rootId(key) ?? '') as Remembered)().unwrapOr(undefined)
+      const before = Result.fromThrowable(() => JSON.parse(state.rootId(key) ?? '') as CachedGuest)().unwrapOr(
+        undefined,
+      )
       const guest = resolveGuest(guests, ...guestSelector(service)).unwrapOr(undefined)
       let known = before
       if (guest !== undefined) {

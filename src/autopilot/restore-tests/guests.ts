@@ -28,7 +28,7 @@ export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly st
     // service at a time.
     for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
     const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', notTestable(failed)))
-    if (baseline.silent !== undefined) warn(onlyStart(baseline.silent))
+    if (baseline.silent !== undefined) warn(bootOnlyWarning(baseline.silent))
 
     const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
     const tested = await bootAndCheck(trial, guest, baseline)
@@ -40,7 +40,7 @@ export function testInSandbox(trial: Trial, sandbox: Sandbox): Async<readonly st
   })
 }
 
-function onlyStart(reason: string): string {
+function bootOnlyWarning(reason: string): string {
   return `${reason}, so only its start is tested, and no health checks`
 }
 
@@ -84,7 +84,7 @@ async function boot(
     if (!isShellRefused(ran.error)) return err(ran.error)
     if (shell === undefined)
       return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
-    trial.warn(onlyStart('its guest agent cannot run a shell'))
+    trial.warn(bootOnlyWarning('its guest agent cannot run a shell'))
     return ok('guest agent answers')
   }
 

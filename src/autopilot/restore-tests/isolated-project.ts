@@ -37,7 +37,7 @@ export interface IsolatedProject {
  * The Compose keys that a test keeps, because they act only inside the container or restrict it. Keys that this file
  * does not name are dropped.
  */
-const KEPT = [
+const KEPT_KEYS = [
   'cap_drop',
   'command',
   'entrypoint',
@@ -136,7 +136,7 @@ function restricted({config, image, mounts, tmpfs}: TestService): Fields {
   // Drop variables without a value, because Compose would fill them in from this machine's environment.
   const variables = Object.entries(fieldsOf(config['environment'])).filter(([, value]) => value !== null)
   return defined({
-    ...Object.fromEntries(KEPT.map((key) => [key, config[key] ?? undefined])),
+    ...Object.fromEntries(KEPT_KEYS.map((key) => [key, config[key] ?? undefined])),
     image,
     environment: Object.fromEntries(variables.map(([name, value]) => [name, String(value)])),
     cap_add: listOf(config['cap_add']).filter((name) => isDefaultCapability(name)),

@@ -47,7 +47,7 @@ const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$
 const HAS_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose'
 const COMPOSE = `if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
 /** Runs a script in the network of a container, with the programs of this machine. */
-const INSIDE = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
+const RUN_IN_CONTAINER_NETWORK = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
 
 interface Context {
   readonly programs: Programs
@@ -187,7 +187,10 @@ function waitUntilHealthy(sandbox: Sandbox, {checks, clock, programs, signal}: C
     problem = problems.value.map(({text}) => text).join(', ')
     if (problems.value.some(({state}) => state === 'failed')) return fail('check-failed', problem)
     for (const {name, script} of problem === '' ? own : []) {
-      const output = await programs.run({command: 'sh', args: ['-c', INSIDE, 'sh', `${project}-${owner}`, script]})
+      const output = await programs.run({
+        command: 'sh',
+        args: ['-c', RUN_IN_CONTAINER_NETWORK, 'sh', `${project}-${owner}`, script],
+      })
       const found = output.match(
         (text) => text.trim(),
         ({message}) => message,

@@ -115,7 +115,7 @@ export function withDatabases<T>(
       ? read({folder: stage.folder, paths: [], omitted: []}).map((value) => ({value, components: []}))
       : withCleanup(captureAndUse(databases, description), removeStage)
     // Back up the data even if the service's metadata could not be read.
-    const undescribed = described?.isErr() === true ? [missingDescription(described.error)] : []
+    const undescribed = described?.isErr() === true ? [missingMetadata(described.error)] : []
     return ok({...used, components: [...used.components, ...unsearched, ...undescribed], ...defined({cleanupFailure})})
   })
 }
@@ -130,7 +130,7 @@ function missingSearch({message}: Failure): Component {
   }
 }
 
-function missingDescription({message}: Failure): Component {
+function missingMetadata({message}: Failure): Component {
   return {name: 'the definition of the containers', leftOut: message, problem: message}
 }
 

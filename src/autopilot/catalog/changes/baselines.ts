@@ -63,9 +63,7 @@ export function nextBaselines({history, now, previous, unexplained}: BaselineInp
   const uncovered = losses?.filter(({file}) => !covering.some(({files}) => files.has(file.path)))
   // If the file list of the previous backup is unreadable, keep that backup so that the comparison can be retried.
   const isNeeded =
-    latest === undefined ||
-    uncovered === undefined ||
-    maySlowLossBegin(latest.earlier, uncovered, MIN_EDITS - editStreak)
+    latest === undefined || uncovered === undefined || mayBeSlowLoss(latest.earlier, uncovered, MIN_EDITS - editStreak)
   const hasSlot = kept.length < MAX_BASELINES || young.length === 0
   if (previous !== undefined && isNeeded && hasSlot && !kept.some(({run}) => run === previous.run)) {
     kept.push({...holdOn(previous), lost: latest?.losses.length ?? 0, grewAt: now})
@@ -101,7 +99,7 @@ export function continuedBaseline(
  * True if a directory is losing about 1% of its files per backup, which would add up to a large loss before a baseline
  * expires.
  */
-function maySlowLossBegin(previous: IndexedBackup, losses: Selection<Loss>, minEdits: number): boolean {
+function mayBeSlowLoss(previous: IndexedBackup, losses: Selection<Loss>, minEdits: number): boolean {
   if (losses.length === 0) return false
   return tallyTrees(previous.files.values(), losses, new Set()).some(({total, lost, gone}) => {
     if (lost === 0 || lost * 100 < total) return false

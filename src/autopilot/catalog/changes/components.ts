@@ -72,7 +72,7 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (component === undefined || component.files === 0) return true
   // New files on a bare mount point do not mean that the disk is back.
   const comparison = comparisonWith(hold)
-  return comparison === undefined || hasLostMost(component, comparison)
+  return comparison === undefined || hasLostMostFiles(component, comparison)
 }
 
 function problemFinding(component: Component, context: ComponentContext): FindingDraft {
@@ -117,7 +117,7 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   const {files: filesBefore = 0} = before
   const isComparable = identity !== undefined && before.identity !== undefined
   const mayBeOtherDisk = isComparable ? identity !== before.identity : files === 0
-  const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMost(before, latest)
+  const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMostFiles(before, latest)
   if (!mayBeOtherDisk || !isLost) return undefined
   const state = files === 0 ? 'is empty' : 'lost most of its files'
   return {
@@ -135,7 +135,7 @@ function missingFinding(before: Component, context: ComponentContext): FindingDr
   const {name, leftOut, mayBeEmpty, files} = before
   if (previous === undefined || leftOut !== undefined || mayBeEmpty || files === 0) return undefined
   const includedPaths = components.flatMap((other) => (other.leftOut === undefined ? pathsOf(other) : []))
-  const isLost = latest === undefined ? !isWithinAny(name, includedPaths) : hasLostMost(before, latest)
+  const isLost = latest === undefined ? !isWithinAny(name, includedPaths) : hasLostMostFiles(before, latest)
   if (!isLost) return undefined
   const isDeliberate = isGuest || context.wasRemoved(name)
   return {
@@ -148,7 +148,7 @@ function missingFinding(before: Component, context: ComponentContext): FindingDr
   }
 }
 
-function hasLostMost(component: Component, {earlier, losses}: Comparison): boolean {
+function hasLostMostFiles(component: Component, {earlier, losses}: Comparison): boolean {
   const paths = pathsOf(component)
   const deleted = losses.filter(({file, kind}) => kind === 'deleted' && isWithinAny(file.path, paths)).length
   if (deleted === 0) return false

@@ -52,7 +52,7 @@ export function withLosses(
   let findings = [...open]
   for (const comparison of comparisons) {
     for (const damaged of treesWithLargeLoss(comparison, findings, context)) {
-      const tree = isOneOfMany(damaged, comparison, findings) ? parentOf(damaged) : damaged
+      const tree = areSiblingsDisappearing(damaged, comparison, findings) ? parentOf(damaged) : damaged
       findings = withFinding(findings, lossFinding(tree, comparison, context))
       // One held backup may not contain every lost file. Also hold older backups if the loss began slowly, and newer
       // ones if files were added.
@@ -65,7 +65,7 @@ export function withLosses(
       }
     }
   }
-  return findings.map((finding) => recounted(finding, context))
+  return findings.map((finding) => withRecountedLoss(finding, context))
 }
 
 /** Adds files whose contents changed since `previous` although their size and modification time did not. */
@@ -114,7 +114,11 @@ function treesWithLargeLoss(comparison: Comparison, findings: readonly FindingDr
  * True if sibling directories, such as daily folders, are disappearing one by one. Their parent is then reported once
  * instead.
  */
-function isOneOfMany(tree: string, {earlier, arrivals}: Comparison, findings: readonly FindingDraft[]): boolean {
+function areSiblingsDisappearing(
+  tree: string,
+  {earlier, arrivals}: Comparison,
+  findings: readonly FindingDraft[],
+): boolean {
   if (earlier.files.has(tree)) return false
   const parent = parentOf(tree)
   const series = withoutNumbers(tree)
@@ -152,7 +156,7 @@ function withFinding(findings: readonly FindingDraft[], draft: FindingDraft): Fi
 /**
  * Recounts the loss of a finding against the held backup that has most of the lost files, and lists that hold first.
  */
-function recounted(finding: FindingDraft, context: FileContext): FindingDraft {
+function withRecountedLoss(finding: FindingDraft, context: FileContext): FindingDraft {
   if (finding.kind !== 'files-lost') return finding
   const tree = pathOfSubject(finding.subject)
   const {holds = []} = finding

@@ -60,7 +60,7 @@ export function volatileTest(patterns: readonly string[], previous: Iterable<Fil
     }
     return false
   })
-  const expressions = patterns.map((pattern) => expressionOf(pattern))
+  const expressions = patterns.map((pattern) => globToRegExp(pattern))
   return (path) =>
     JOURNAL.test(path) ||
     tagged.has(path) ||
@@ -68,7 +68,7 @@ export function volatileTest(patterns: readonly string[], previous: Iterable<Fil
     expressions.some((expression) => expression.test(path))
 }
 
-function expressionOf(pattern: string): RegExp {
+function globToRegExp(pattern: string): RegExp {
   const source = pattern
     .replace(/\/+$/, '')
     .replaceAll(/[$()+.[\\\]^{|}]/g, String.raw`\$&`)

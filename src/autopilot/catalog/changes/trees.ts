@@ -80,10 +80,10 @@ export function damagedTrees(trees: readonly Tree[]): string[] {
 }
 
 function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
-  if (below.length > MAX_SEPARATE_TREES || isLarge(tree.own)) return true
+  if (below.length > MAX_SEPARATE_TREES || isLargeLoss(tree.own)) return true
   const rest = {total: tree.total, lost: tree.lost, gone: tree.gone}
   for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
-  if (below.length === 0) return tree.isVital || isLarge(rest)
+  if (below.length === 0) return tree.isVital || isLargeLoss(rest)
   if (rest.total === 0) return below.length > 1
   // A loss spread over a whole library crosses the threshold in one folder first. Report the parent, instead of each
   // sibling folder in turn.
@@ -91,7 +91,7 @@ function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
   return isSpreading || rest.gone * 2 > rest.total
 }
 
-function isLarge({total, lost, gone}: Tally): boolean {
+function isLargeLoss({total, lost, gone}: Tally): boolean {
   if (gone < MIN_GONE_FILES && lost < MIN_OVERWRITTEN_FILES) return false
   return lost * (lost >= MANY_FILES ? 4 : 3) >= total
 }

@@ -11,7 +11,7 @@ const MAX_BYTES = 2 ** 26
 /** Matches an archive name, `ID.FORMAT` or `ID.FORMAT.COMPRESSION`. A matching name cannot point outside the folder. */
 const ARCHIVE_NAME = /^[\w-]+\.\w+(?:\.\w+)?$/
 /** Error codes that mean that this machine ran out of resources, not that the file is damaged. */
-const EXHAUSTED = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
+const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
 const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string()), cumulative: z.optional(z.boolean())})
@@ -96,7 +96,7 @@ export function readManifest(
     // A valid signature is not enough: the signed backup of another service must not be accepted for this service.
     return {...manifest, trust: trust === 'signed' && manifest.service !== service ? 'unsigned' : trust}
   } catch (error) {
-    if (EXHAUSTED.has(codeOf(error) ?? '')) throw error
+    if (RESOURCE_ERRORS.has(codeOf(error) ?? '')) throw error
     return undefined
   }
 }

@@ -18,7 +18,7 @@ import {Damaged, modified, readSealed, sealerOf, type SealedReadOptions} from '.
 type OnDamage = (damage: Damage) => void
 
 /** Errors that mean that the file is gone, was replaced by a link, or cannot be read from the disk. */
-const LOST = new Set(['EBADMSG', 'EIO', 'ELOOP', 'ENOENT', 'EUCLEAN'])
+const DATA_LOSS_ERRORS = new Set(['EBADMSG', 'EIO', 'ELOOP', 'ENOENT', 'EUCLEAN'])
 
 /** Opens a replica as a stream and as an archive file. Fails with `check-failed` if it is visibly damaged. */
 export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDamage): Async<Payload> {
@@ -27,7 +27,7 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
     const format = formatOf(manifest)
     const read = archiveReader(at, manifest)
     const readUnpacked = (sink: Sink) =>
-      deliver(at, decompressed(read(0), compression, at.autopilot.programs), sink, onDamage).map(() => [])
+      pipeToSink(at, decompressed(read(0), compression, at.autopilot.programs), sink, onDamage).map(() => [])
     const prefixChecksum = (bytes: number): Async<string> => {
       const hash = createHash('sha256')
       const hashPrefix: Sink = async (chunks) => {
@@ -38,7 +38,7 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
           if (left <= 0) return
         }
       }
-      return deliver(at, read(0), hashPrefix, onDamage).map(() => hash.digest('hex'))
+      return pipeToSink(at, read(0), hashPrefix, onDamage).map(() => hash.digest('hex'))
     }
     return {
       stream: {format, ...(isOpaque(manifest) && {isOpaque: true}), read: readUnpacked},
@@ -46,7 +46,7 @@ export function openReplica(at: ServiceFolder, receipt: Receipt, onDamage: OnDam
         format,
         compression,
         storedBytes,
-        read: (start, sink) => deliver(at, read(start), sink, onDamage),
+        read: (start, sink) => pipeToSink(at, read(start), sink, onDamage),
         prefixChecksum,
       },
     }
@@ -67,7 +67,7 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): Async<ReadRe
       withFolder(at, (folder) => folder && fingerprintOf(folder, manifest.archive)),
     )
     const stored = archiveReader(at, manifest, {fromMedium: true, reusesMemory: true})(0)
-    yield* deliver(at, testedByDecompressor(stored, manifest.compression, at.autopilot.programs), drain, onDamage)
+    yield* pipeToSink(at, testedByDecompressor(stored, manifest.compression, at.autopilot.programs), drain, onDamage)
     return ok<ReadResult>({kind: 'read', sizeBytes: manifest.sizeBytes, checksum: manifest.sha256, fingerprint})
   }).orElse((failed) => (damage === undefined ? err(failed) : ok<ReadResult>({kind: 'damaged', ...damage})))
 }
@@ -88,13 +88,13 @@ export function listFiles(at: ServiceFolder, receipt: Receipt, query?: FileQuery
     if (listed !== undefined) return ok(listed)
 
     const tar = decompressed(archiveReader(at, manifest)(0), manifest.compression, at.autopilot.programs)
-    return filesInTar((sink) => deliver(at, tar, sink, () => {}), query)
+    return filesInTar((sink) => pipeToSink(at, tar, sink, () => {}), query)
   })
 }
 
 /** True if an error from reading a stored file proves it damaged, provided that its disk is still there. */
 export function isDamage(error: unknown): error is Error {
-  return error instanceof Damaged || error instanceof UnexpectedEntry || LOST.has(codeOf(error) ?? '')
+  return error instanceof Damaged || error instanceof UnexpectedEntry || DATA_LOSS_ERRORS.has(codeOf(error) ?? '')
 }
 
 /**
@@ -143,7 +143,7 @@ function archiveReader(
 }
 
 /** Passes stored data to a sink, and distinguishes read errors from errors of the sink. */
-function deliver(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDamage): Async<void> {
+function pipeToSink(at: ServiceFolder, stored: Chunks, sink: Sink, onDamage: OnDamage): Async<void> {
   let readError: unknown
   const chunks = (async function* () {
     try {

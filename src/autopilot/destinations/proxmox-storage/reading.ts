@@ -46,7 +46,7 @@ const COMPRESSED = dictionary<Compressor>({
 const MAX_NOTES_LENGTH = 16_384
 
 /** A stored backup that is being read. */
-interface Reading {
+interface BackupRead {
   readonly context: StorageContext
   readonly receipt: Receipt
   readonly onDamage: (damage: Damage) => void
@@ -75,7 +75,11 @@ export function verifyBackup(context: StorageContext, receipt: Receipt, depth: '
  * Opens a backup. The forms `stream` and `archive` need SSH, and a backup server offers neither. Fails with
  * `check-failed` if the listing contradicts the receipt, and like `findVolume`.
  */
-export function openBackup(context: StorageContext, receipt: Receipt, onDamage: Reading['onDamage']): Async<Payload> {
+export function openBackup(
+  context: StorageContext,
+  receipt: Receipt,
+  onDamage: BackupRead['onDamage'],
+): Async<Payload> {
   const reading = {context, receipt, onDamage}
   return intactVolume(reading).map((volume) => ({
     native: {
@@ -141,7 +145,7 @@ function compressionOf({id}: Receipt): Compressor | undefined {
   return COMPRESSED[id.slice(id.lastIndexOf('.') + 1)]
 }
 
-function streamOf(reading: Reading): Stream {
+function streamOf(reading: BackupRead): Stream {
   const program = compressionOf(reading.receipt)?.program
   const filter: Filter = program === undefined ? {kind: 'from', start: 0} : {kind: 'decompress', program}
   return {
@@ -151,7 +155,7 @@ function streamOf(reading: Reading): Stream {
   }
 }
 
-function archiveOf(reading: Reading): ArchiveFile | undefined {
+function archiveOf(reading: BackupRead): ArchiveFile | undefined {
   const {receipt} = reading
   const compressed = compressionOf(receipt)
   const compression = compressed === undefined ? 'none' : compressed.compression
@@ -171,7 +175,7 @@ function archiveOf(reading: Reading): ArchiveFile | undefined {
 }
 
 /** Streams a backup, and compares its size and checksum with the receipt. */
-function readChecked(reading: Reading, filter: Filter, sink: Sink): Async<void> {
+function readChecked(reading: BackupRead, filter: Filter, sink: Sink): Async<void> {
   const {context, receipt} = reading
   const withChecksum = receipt.checksum !== undefined
   let receivedBytes = 0
@@ -208,7 +212,7 @@ function readChecked(reading: Reading, filter: Filter, sink: Sink): Async<void> 
 }
 
 /** Restores do not require SSH access, so its absence is only a warning. Any other failure to read the file is an error. */
-function verifyChecksum(reading: Reading, volume: Backup): Async<readonly string[]> {
+function verifyChecksum(reading: BackupRead, volume: Backup): Async<readonly string[]> {
   const {context, receipt} = reading
   const {autopilot} = context
   return safeTry(async function* () {
@@ -224,7 +228,7 @@ function verifyChecksum(reading: Reading, volume: Backup): Async<readonly string
 }
 
 /** Finds the volume, and fails with `check-failed` if its listing contradicts the receipt. */
-function intactVolume(reading: Reading): Async<Backup> {
+function intactVolume(reading: BackupRead): Async<Backup> {
   const {context, receipt} = reading
   return safeTry(async function* () {
     const volume = yield* findVolume(context, receipt.id).mapErr(unreadable)
@@ -239,7 +243,7 @@ function listedDamage(volume: Backup, receipt: Receipt): Damage | undefined {
   return sizeBytes === receipt.sizeBytes ? failedVerification(volume) : wrongSize(receipt, sizeBytes)
 }
 
-function reportDamage({onDamage}: Reading, damage: Damage): ReadFailure {
+function reportDamage({onDamage}: BackupRead, damage: Damage): ReadFailure {
   onDamage(damage)
   return unreadable(failure('check-failed', damage.message))
 }

@@ -12,7 +12,7 @@ import {damagedFiles, repair, runCheck, snapshotsUsing, storedBytes, type Checke
 const MAX_LISTING_BYTES = 2e10
 
 /** The event that triggers reading the changed files of a local repository. */
-type Occasion = 'listing' | 'pruned' | 'routine'
+type ReadTrigger = 'listing' | 'pruned' | 'routine'
 
 /**
  * Checks the structure of a repository once a day, and reads as many slices of its data as the budget allows. A damaged
@@ -78,7 +78,7 @@ export function check(checked: Checked, data: Selection, isUrgent = false): Asyn
  * Reads the files of a local repository whose ctime has changed, and returns the damaged ones. The first scan reads
  * nothing. Fails with `task-failed` after a filesystem error, and like `repair`.
  */
-export function readChanged(checked: Checked, occasion: Occasion): Async<readonly StoredFile[]> {
+export function readChanged(checked: Checked, occasion: ReadTrigger): Async<readonly StoredFile[]> {
   const {memory, repository} = checked
   const {folder} = repository
   if (folder === undefined) return okAsync([])

@@ -15,8 +15,8 @@ import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
-const FIRST_ANSWER_MS = 30_000
-const WRITING: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
+const FIRST_REQUEST_TIMEOUT_MS = 30_000
+const WRITING_COMMANDS: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
 const MIN_REPACK_BYTES = 2 ** 20
 const READ_CONFIG = ['cat', '--no-lock', 'config']
 const configSchema = z.object({id: idSchema})
@@ -65,11 +65,13 @@ export class Repository {
 
   /** Returns the repository's ID, or undefined if there is no repository at the address. */
   identify(): Async<{readonly id: string | undefined} | undefined> {
-    return this.restic.attempt(READ_CONFIG, {stallMs: FIRST_ANSWER_MS}).andThen(({failure: failed, stderr, stdout}) => {
-      if (failed === undefined) return ok({id: parseJson(stdout, configSchema)?.id})
-      const isAbsent = this.folder === undefined && failed.kind !== 'unreachable' && NO_REPOSITORY.test(stderr)
-      return isAbsent ? ok(undefined) : err(failed)
-    })
+    return this.restic
+      .attempt(READ_CONFIG, {stallMs: FIRST_REQUEST_TIMEOUT_MS})
+      .andThen(({failure: failed, stderr, stdout}) => {
+        if (failed === undefined) return ok({id: parseJson(stdout, configSchema)?.id})
+        const isAbsent = this.folder === undefined && failed.kind !== 'unreachable' && NO_REPOSITORY.test(stderr)
+        return isAbsent ? ok(undefined) : err(failed)
+      })
   }
 
   /** Fails if the disk or server has disappeared. restic reports that as missing data, which must not count as damage. */
@@ -217,7 +219,7 @@ export class Repository {
     const message = original.message.replaceAll(address, () => this.name)
     const failed = {...original, message}
     if (failed.kind !== 'task-failed') return failed
-    if ((WRITING.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
+    if ((WRITING_COMMANDS.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
       // Call the backup folder full only if restic's message names it. The full disk may instead hold restic's cache or
       // temporary files.
       const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)

@@ -30,7 +30,7 @@ const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
  * Patterns for the cause of an error, by restic command. These commands continue with other files or print a stack
  * trace, so their last lines do not show it.
  */
-const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
+const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['backup', NO_SPACE],
   ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
   ['dump', UNREADABLE],
@@ -44,9 +44,15 @@ const CAUSES: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['tag', NO_SPACE],
 ])
 /** The restic commands that write nothing but a lock. */
-const READING: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
+const READ_ONLY_COMMANDS: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
 /** The restic commands that delete files other than locks. */
-const DELETING: ReadonlySet<string | undefined> = new Set(['forget', 'prune', 'rebuild-index', 'repair', 'tag'])
+const DELETING_COMMANDS: ReadonlySet<string | undefined> = new Set([
+  'forget',
+  'prune',
+  'rebuild-index',
+  'repair',
+  'tag',
+])
 /**
  * Matches repositories for which restic hands the terminal to ssh or rclone. Those programs would swallow Ctrl-C, and
  * wait at a password prompt.
@@ -120,7 +126,7 @@ export class Restic {
    */
   attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
     const {isImmutable, programs} = this.context
-    if (isImmutable && DELETING.has(args[0]))
+    if (isImmutable && DELETING_COMMANDS.has(args[0]))
       return errAsync(failure('refused', `restic ${args[0]} deletes files, and the repository is immutable`))
     const start = (program: Program): Async<Outcome> => {
       const guarded = isImmutable && options.feed !== undefined ? guardInput(program) : ok(undefined)
@@ -158,7 +164,7 @@ export class Restic {
   }
 
   async #program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
-    const skipsLock = READING.has(args[0]) && !(await this.context.canLock())
+    const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = [env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']]
     return {
@@ -167,7 +173,7 @@ export class Restic {
       env,
       withoutTerminal: addresses.some((address = '') => TAKES_TERMINAL.test(address)),
       stallMs,
-      ...defined({cwd, cause: CAUSES.get(args[0])}),
+      ...defined({cwd, cause: CAUSE_PATTERNS.get(args[0])}),
     }
   }
 }

@@ -45,7 +45,7 @@ export class DomainArchive {
       if (++number > MAX_ENTRIES) throw new Error(`the backup of the VM has more than ${MAX_ENTRIES} files`)
       const start = Buffer.alloc(Math.min(entry.size, MAX_HEADER_BYTES))
       const converted = convert(entry, number)
-      if (converted !== undefined) yield* encodeEntry(converted, copyingStart(entry, take, start))
+      if (converted !== undefined) yield* encodeEntry(converted, withStartCopied(entry, take, start))
       this.#record(entry, number, start)
     }
 
@@ -127,7 +127,7 @@ export function unsupported(reason: string): Failure {
  * Wraps the reader of a tar entry so that it also copies the first bytes of the file into `start`. Sparse holes stay
  * zero.
  */
-function copyingStart(entry: TarEntry, take: Take, start: Buffer): Take {
+function withStartCopied(entry: TarEntry, take: Take, start: Buffer): Take {
   return async function* () {
     for (const [offset, length] of extentsOf(entry)) {
       let position = offset

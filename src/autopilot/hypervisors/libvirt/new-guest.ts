@@ -143,7 +143,7 @@ function fill(host: LibvirtHost, guest: NewGuest, {backup, open}: BackupData, ru
   return safeTry(async function* () {
     const stream = yield* tarOf(yield* open(), backup.id)
     yield* host.shell('mkdir -p -- "$1" && chmod 711 -- "$1"', [folder])
-    yield* extractFrom(stream, (bytes) => archive.through(bytes, numbered), metadataProgram(folder, host), host)
+    yield* extractFrom(stream, (bytes) => archive.through(bytes, withNumberedName), metadataProgram(folder, host), host)
 
     const definition = yield* archive.definition()
     const conversion = yield* convertDefinition(definition, archive, guest)
@@ -160,7 +160,7 @@ function fill(host: LibvirtHost, guest: NewGuest, {backup, open}: BackupData, ru
 }
 
 /** Keeps only the contents and the holes of regular files, so that no name, link or owner from a backup reaches the host. */
-function numbered({extents, size, type}: TarEntry, number: number): TarEntry | undefined {
+function withNumberedName({extents, size, type}: TarEntry, number: number): TarEntry | undefined {
   if (type !== 'file') return undefined
   const file = {...privateFile(`/incoming-${number}`, size), mtime: String(Math.floor(Date.now() / 1000))}
   return extents === undefined ? file : {...file, extents}

@@ -149,7 +149,7 @@ export class TestGuests extends Service {
     }
 
     const label = pool !== undefined && type === 'lxc' ? pendingTags(tags) : {tags: tags.join(';')}
-    const live = mayRunEarly(backup, saved)
+    const live = canLiveRestore(backup, saved)
     const plan = await this.pve.service(BackupRestoreService).plan({
       backup,
       places: {},
@@ -288,7 +288,7 @@ export class TestGuests extends Service {
  * True if a VM may run while it is being restored. Its backup must be on a Proxmox Backup Server, and its only
  * connections must be network cards, which the restore disconnects.
  */
-function mayRunEarly(backup: string, saved: Readonly<Record<string, string>>): boolean {
+function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
   const others = Object.fromEntries(Object.entries(saved).filter(([key]) => !/^(?:net\d+|onboot)$/.test(key)))
   return server === true && type === 'qemu' && connections(type, vmid, others).length === 0

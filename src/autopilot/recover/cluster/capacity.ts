@@ -30,7 +30,7 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
     for (const state of node.storages) {
       const {freeBytes = Infinity, shared, storage} = state
       const isSparse = settingsOf(present, 'storage', storage)?.['sparse'] === '1'
-      const needs = (shared ? guests : own).map((guest) => needOf(guest, state, isSparse))
+      const needs = (shared ? guests : own).map((guest) => spaceNeededBy(guest, state, isSparse))
       const [required, maximum] = [sum(needs.map((need) => need.required)), sum(needs.map((need) => need.maximum))]
       const subject = shared ? `storage ${storage}` : `storage ${storage} on ${node.name}`
       const free = () => `has ${formatSize(freeBytes)} free`
@@ -49,7 +49,7 @@ export function checkCapacity(guests: readonly PlannedGuest[], {nodes, present}:
  * Returns the space that a guest's volumes need. A thin volume needs space only for its data, which is assumed to be
  * spread evenly over the disks.
  */
-function needOf({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
+function spaceNeededBy({guest, volumes}: PlannedGuest, {storage, type}: StorageState, isSparse: boolean) {
   const total = sum(volumes.map(({sizeBytes}) => sizeBytes))
   const maximum = sum(volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes))
   const isThick = type === 'lvm' || (type === 'zfspool' && guest.type === 'qemu' && !isSparse)

@@ -30,44 +30,44 @@ const VITAL_PCI_CLASS = /^0x0[126]/
 export async function lackOf(type: GuestType, key: string, value: string, host: Host): Promise<Lack | undefined> {
   const parts = parsePropertyString(value)
   const first = parts.get('') ?? parts.get('host') ?? parts.get('path') ?? parts.get('dirid') ?? ''
-  if (/^hostpci\d+$/.test(key)) return pciLack(first, parts.get('mapping'), host)
-  if (/^usb\d+$/.test(key)) return usbLack(first, parts.get('mapping'), host)
-  if (/^(dev|serial|parallel)\d+$/.test(key)) return first.startsWith('/') ? pathLack(first, host) : undefined
+  if (/^hostpci\d+$/.test(key)) return missingPciDevice(first, parts.get('mapping'), host)
+  if (/^usb\d+$/.test(key)) return missingUsbDevice(first, parts.get('mapping'), host)
+  if (/^(dev|serial|parallel)\d+$/.test(key)) return first.startsWith('/') ? missingPath(first, host) : undefined
   if (/^virtiofs\d+$/.test(key)) {
     const path = entriesOf('directory-mapping', first, host)[0]?.get('path')
-    return path === undefined ? {reason: `the mapping ${first} has no folder on this node`} : pathLack(path, host)
+    return path === undefined ? {reason: `the mapping ${first} has no folder on this node`} : missingPath(path, host)
   }
 
-  if (key === 'hookscript' || key === 'cicustom') return volumesLack([...parts.values()], host)
+  if (key === 'hookscript' || key === 'cicustom') return missingVolumes([...parts.values()], host)
   if (key === 'affinity' && Math.max(...value.split(/[,-]/).map(Number)) >= host.node.cpus)
     return {reason: `the node has only ${host.node.cpus} CPUs`}
-  if (key === 'lxc.mount.entry') return rawMountLack(value, host)
+  if (key === 'lxc.mount.entry') return missingRawMount(value, host)
   if (!isDiskKey(type, key) || key.startsWith('unused')) return undefined
 
   const {kind, storage, volume} = savedDisk(type, key, value)
-  if (kind === 'cdrom' && isIsoVolume(volume)) return volumesLack([volume], host)
+  if (kind === 'cdrom' && isIsoVolume(volume)) return missingVolumes([volume], host)
   if (storage !== undefined || !volume.startsWith('/')) return undefined
   // Drop a disk that is passed through by an unstable name: on new hardware, /dev/sdb can be the system disk.
   if (kind !== 'cdrom' && /^\/dev\/(?!disk\/by-(id|uuid|partuuid)\/)/.test(volume))
     return {reason: `${volume} may now be another disk`}
-  return pathLack(volume, host)
+  return missingPath(volume, host)
 }
 
 const isIsoVolume = (volume: string): boolean => /^[^:/]+:iso\//.test(volume)
 
-async function pathLack(path: string, {node, pathExists}: Host): Promise<Lack | undefined> {
+async function missingPath(path: string, {node, pathExists}: Host): Promise<Lack | undefined> {
   const exists = await pathExists(node.name, path)
   if (exists === true) return undefined
   return {reason: exists === false ? `${path} does not exist` : `${path} cannot be checked without SSH`}
 }
 
-async function volumesLack(volumes: readonly string[], host: Host): Promise<Lack | undefined> {
+async function missingVolumes(volumes: readonly string[], host: Host): Promise<Lack | undefined> {
   for (const volume of volumes)
     if (storageOf(volume) !== undefined && !(await host.hasVolume(volume))) return {reason: `${volume} does not exist`}
   return undefined
 }
 
-async function rawMountLack(lines: string, {node, pathExists}: Host): Promise<Lack | undefined> {
+async function missingRawMount(lines: string, {node, pathExists}: Host): Promise<Lack | undefined> {
   for (const line of lines.split('\n')) {
     const [source = ''] = line.split(/\s+/)
     if (source.startsWith('/') && (await pathExists(node.name, source)) === false)
@@ -93,7 +93,7 @@ function pciDevices(address: string, {node}: Host): Values[] {
 
 const idOf = (vendor: unknown, product: unknown): string => `${String(vendor)}:${String(product)}`.replaceAll('0x', '')
 
-function pciLack(addresses: string, mapping: string | undefined, host: Host): Lack | undefined {
+function missingPciDevice(addresses: string, mapping: string | undefined, host: Host): Lack | undefined {
   if (mapping !== undefined) {
     const isPresent = entriesOf('pci-mapping', mapping, host).some((entry) => {
       const [address = ''] = entry.get('path')?.split(';') ?? []
@@ -114,7 +114,7 @@ function pciLack(addresses: string, mapping: string | undefined, host: Host): La
   return undefined
 }
 
-function usbLack(address: string, mapping: string | undefined, host: Host): Lack | undefined {
+function missingUsbDevice(address: string, mapping: string | undefined, host: Host): Lack | undefined {
   const isPlugged = (name: string | undefined) =>
     host.node.usb.some(({busnum, prodid, usbpath, vendid}) =>
       [idOf(vendid, prodid), `${String(busnum)}-${String(usbpath)}`].includes(name?.toLowerCase() ?? ''),

@@ -77,7 +77,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     const mapping = placed.flatMap(({mapped}) => mapped ?? [])
     const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
     const {manual, without} = await checkLines(guest, subject, hostOf(node, context))
-    const occupant = yield* occupantOf(guest, context.reader)
+    const occupant = yield* guestWithSameVmid(guest, context.reader)
 
     let reason: Note | undefined
     const warnings: Note[] = []
@@ -119,7 +119,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
 }
 
 /** Returns the guest that currently has the VMID of a saved guest. */
-function occupantOf(saved: SavedGuest, reader: ClusterReader) {
+function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
   return safeTry(async function* () {
     const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
     if (guest === undefined) return ok(undefined)

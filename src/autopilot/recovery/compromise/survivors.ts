@@ -19,7 +19,7 @@ import {Reach} from './reach.js'
 const NO_CANDIDATE = 'no backup is on an immutable destination or a disconnected disk'
 
 /** A replica that an attacker could not delete. */
-interface Kept {
+interface SurvivingReplica {
   readonly target: Target
   readonly receipt: Receipt
   /** Why it is not certain that the replica would survive. */
@@ -27,10 +27,10 @@ interface Kept {
 }
 
 /** A replica that would survive an attack, or the reason why a destination does not protect it. */
-type Outcome = Kept | {readonly problem: string}
+type Outcome = SurvivingReplica | {readonly problem: string}
 
 /** A config from which `recover` could start: a surviving bundle that can be opened, or a kit that contains the config. */
-interface Start {
+interface RecoverySource {
   readonly name: string
   /** The advice on how to update this bundle or kit. */
   readonly update: string
@@ -58,14 +58,14 @@ export async function survivorsOfCompromise(
   const bundles = bundleTargets(settings)
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
-  const starts = startsOf(bundles, await currentKits(autopilot))
+  const starts = recoverySources(bundles, await currentKits(autopilot))
   // The kit for a folder contains the config if a backup server may outlive that folder.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
   const kitSources = [...bundles.map(({target}) => target), ...folders].map(({destination}) => destination.name)
 
-  function whyLocked({receipt, target}: Kept): string | undefined {
+  function whyLocked({receipt, target}: SurvivingReplica): string | undefined {
     const {backup, name} = target.destination
     const storage = parseBackupVolume(receipt.id)?.storage
     const source = kitSources.find((other) => other === name) ?? kitSources[0]
@@ -116,8 +116,8 @@ export async function survivorsOfCompromise(
   })
 }
 
-function startsOf(bundles: readonly Kept[], kits: readonly PrintedKit[]): Start[] {
-  const inBundles = bundles.flatMap(({receipt, target}): Start[] => {
+function recoverySources(bundles: readonly SurvivingReplica[], kits: readonly PrintedKit[]): RecoverySource[] {
+  const inBundles = bundles.flatMap(({receipt, target}): RecoverySource[] => {
     const {backup, name} = target.destination
     const hasKit = kits.some(({destination}) => destination === name)
     // An encrypted bundle has the passwords of all destinations.

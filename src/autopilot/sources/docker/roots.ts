@@ -14,10 +14,10 @@ import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 export const PERMIT = '.homelab-restore'
 
 /** Matches system folders and hidden files in home folders. Writing to them gives control over a host. */
-const SENSITIVE =
+const SENSITIVE_PATH =
   /^\/(?:etc|usr|boot|s?bin|lib\w*|var\/(?:spool|lib\/(?:docker|containerd|dpkg|systemd)))(?:\/|$)|^\/(?:root|home\/[^/]+)\/\.|\/\.ssh(?:\/|$)/
 /** Matches broad folders, such as /home, that hold much more than one application. */
-const BROAD = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
+const BROAD_FOLDER = /^\/(?:root|home(?:\/[^/]+)?|var(?:\/lib)?)$/
 /** Matches a path in a Docker volume. The groups are the volume's data folder and its name. */
 export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
 
@@ -25,7 +25,7 @@ export const IN_VOLUME = /^(\/.*\/volumes\/(\w[\w.-]*)\/_data)(?:\/|$)/
 export function isSensitive(path: string): boolean {
   // Rootless Docker keeps its volumes in a hidden folder.
   const isVolume = /^\/(?:var\/lib|home\/[^/]+\/\.local\/share)\/docker\/(?:[\d.]+\/)?volumes\/[^/]+\/_data/.test(path)
-  return !isVolume && (SENSITIVE.test(path) || BROAD.test(path) || isSystemPath(path))
+  return !isVolume && (SENSITIVE_PATH.test(path) || BROAD_FOLDER.test(path) || isSystemPath(path))
 }
 
 /** The location on the host to which a path in the backup would be restored. */

@@ -17,7 +17,7 @@ const MAX_AGE_SECONDS = 32 * 86_400
  * How many times a file must be written during the `pre` hook to count as its dump. An application could write it once
  * by coincidence.
  */
-const CONFIRMED = 2
+const WRITES_TO_CONFIRM = 2
 
 /** A dump in the previous backup. */
 export interface KnownDump extends DumpRecord {
@@ -61,11 +61,11 @@ function legacyRecord(component: Component, earlier: readonly Receipt[]): DumpRe
   const hasDumpShape = mayBeEmpty === true && identity === undefined && database === undefined
   if (!hasDumpShape || !(hasDumpName(name) || hasArchiveName(name))) return undefined
   if (leftOut === EXCLUDED) return {writes: 0, streak: 0}
-  if (leftOut !== undefined) return {writes: CONFIRMED, streak: 0}
+  if (leftOut !== undefined) return {writes: WRITES_TO_CONFIRM, streak: 0}
   const wasWritten = (entry: Component): boolean =>
     entry.name === name && entry.leftOut === undefined && entry.problem !== NOT_WRITTEN
   const isRegular = problem === NOT_WRITTEN || earlier[1] === undefined || earlier[1].components?.some(wasWritten)
-  return {writes: CONFIRMED, streak: isRegular === true ? CONFIRMED : 1}
+  return {writes: WRITES_TO_CONFIRM, streak: isRegular === true ? WRITES_TO_CONFIRM : 1}
 }
 
 export interface Night {
@@ -120,15 +120,15 @@ function writtenDump(
   const isFromHook = files.some((file) => file.isFromHook)
   const isLikely = files.some((file) => file.isLikely)
   // Trust a likely dump right away in a first backup, so that a hook that fails in the second backup is noticed.
-  const step = night.isFirstBackup && isLikely ? CONFIRMED : 1
+  const step = night.isFirstBackup && isLikely ? WRITES_TO_CONFIRM : 1
   const counts = isFromHook
-    ? {writes: Math.min(writes + step, CONFIRMED), streak: Math.min(streak + step, CONFIRMED)}
-    : {writes, streak: streak < CONFIRMED ? 0 : streak}
+    ? {writes: Math.min(writes + step, WRITES_TO_CONFIRM), streak: Math.min(streak + step, WRITES_TO_CONFIRM)}
+    : {writes, streak: streak < WRITES_TO_CONFIRM ? 0 : streak}
   const format = files.find((file) => file.format !== undefined)?.format
   const problem = isLikely || writes > 0 ? files.find((file) => file.problem !== undefined)?.problem : undefined
   // Track a file only if it is a likely or confirmed dump. Otherwise, deleting an application's own file would be
   // reported as a loss.
-  const paths = isLikely || counts.writes >= CONFIRMED ? files.map(({path}) => path) : []
+  const paths = isLikely || counts.writes >= WRITES_TO_CONFIRM ? files.map(({path}) => path) : []
   return {
     name,
     mayBeEmpty: true,
@@ -151,17 +151,17 @@ function skippedDump(known: KnownDump, {found, startedAt}: Night): Component | u
   const [newest] = found.filter(({path}) => known.matches(path)).sort((a, b) => b.modifiedAt - a.modifiedAt)
   // Scripts delete old dated dumps, but a dump with a fixed name should always be there.
   const isOverdue = newest === undefined ? !name.includes('*') : startedAt - newest.modifiedAt > MAX_AGE_SECONDS
-  const isCoincidence = writes < CONFIRMED && (newest === undefined || isOverdue || !hasDumpName(name))
+  const isCoincidence = writes < WRITES_TO_CONFIRM && (newest === undefined || isOverdue || !hasDumpName(name))
   if (writes === 0 || isCoincidence) return undefined
 
-  const isStale = streak >= CONFIRMED || isOverdue
+  const isStale = streak >= WRITES_TO_CONFIRM || isOverdue
   const problem = isStale ? NOT_WRITTEN : known.problem
   const modifiedAt = known.modifiedAt ?? newest?.modifiedAt
   return {
     name,
     mayBeEmpty: true,
     ...(newest !== undefined && newest.path !== name && {paths: [newest.path]}),
-    dump: {writes, streak: streak < CONFIRMED ? 0 : streak, ...defined({format, modifiedAt})},
+    dump: {writes, streak: streak < WRITES_TO_CONFIRM ? 0 : streak, ...defined({format, modifiedAt})},
     ...(problem !== undefined && {problem, remedy: REMEDY}),
   }
 }

@@ -12,7 +12,7 @@ import {ENTER} from './swap.js'
 import {detached, parentOf, type Attributes, type Tree} from './tree.js'
 
 /** Returns the shell command that enters the parent directory of a path, and the quoted name of the path within it. */
-function reach(path: ByteString): [enter: string, name: string] {
+function enterParent(path: ByteString): [enter: string, name: string] {
   return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
 }
 
@@ -41,7 +41,7 @@ export function setAttributes(site: Site, tree: Tree, isSuperuser: boolean): Asy
     // Process the contents of a directory before the directory itself, because its new mode may lock its owner out.
     for (const {hasMode, hasOwner, hasTime, path} of fixes.reverse()) {
       const {gid, mode, mtime, uid} = tree.get(path)!
-      const [enter, name] = reach(path)
+      const [enter, name] = enterParent(path)
       yield enter
       if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
       // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
@@ -74,7 +74,7 @@ export function setExtendedAttributes(site: Site, tree: Tree, paths: readonly By
   return withHostFolder(site, site.service, (folder) =>
     safeTry(async function* () {
       const commands = paths.map((path, index) => {
-        const [enter, name] = reach(path)
+        const [enter, name] = enterParent(path)
         const copy = `cp -RT --attributes-only --preserve=mode,xattr ${quote(`${folder}/${index}`)} ${name}`
         return `${enter}; [ -L ${name} ] || ${copy} || printf '%s\\0' ${quote(path)}`
       })

@@ -52,7 +52,7 @@ export interface Placement {
 export function place(contents: Tree, limits: Limits, host: Host): Async<Placement> {
   return safeTry(async function* () {
     const above = directoriesAbove(contents, limits)
-    const starts = yield* startsOf(contents, limits)
+    const starts = yield* anchorPaths(contents, limits)
     const located = yield* locate(starts, limits, host)
     const byStored = new Map(located.map((root) => [root.stored, root]))
     function pathOf(stored: ByteString): ByteString | undefined {
@@ -76,7 +76,7 @@ export function place(contents: Tree, limits: Limits, host: Host): Async<Placeme
       if (path !== undefined && !tree.has(path)) tree.set(path, wanted)
     }
 
-    yield* connect(tree, new Set(roots.map(({path}) => path)))
+    yield* addMissingParents(tree, new Set(roots.map(({path}) => path)))
     return ok({roots, tree, pathOf})
   })
 }
@@ -98,7 +98,7 @@ function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
 }
 
 /** Returns the paths in the backup whose location on the host cannot be derived from their parent's location. */
-function startsOf(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
+function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
   const nameOf = (path: ByteString): ByteString | undefined => {
     const folder = innermost(path, allowed)
     return folder && rebase(path, folder, allowed.get(folder)!)
@@ -158,7 +158,7 @@ function journalsOf(root: Root): Root[] {
 }
 
 /** Adds the directories that are missing between the roots and their files. Fails if a file lies below a link. */
-function connect(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
+function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
   for (const path of tree.keys()) {
     if (roots.has(path)) continue
     const parent = parentOf(path)

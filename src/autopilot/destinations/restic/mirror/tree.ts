@@ -13,7 +13,7 @@ const MAX_SECONDS = 2 ** 31 - 2
  * A file with up to this many blocks counts as a placeholder, because some filesystems report a few blocks for a file
  * without data.
  */
-const MAX_HOLLOW_BLOCKS = 16
+const MAX_PLACEHOLDER_BLOCKS = 16
 
 /** Returns the modification time of a file in the mirror, in seconds. restic reads a file only if this or its size has changed. */
 export function mirrorTime({mtime, revision = 0}: IndexEntry): number {
@@ -101,7 +101,7 @@ export class MirrorTree {
   #addFile(entry: IndexEntry, contents: string | undefined): void {
     const file = this.#locate(entry.path)
     const isPlaceholder = (stats: fs.Stats): boolean =>
-      stats.isFile() && stats.size === entry.size && stats.blocks <= MAX_HOLLOW_BLOCKS
+      stats.isFile() && stats.size === entry.size && stats.blocks <= MAX_PLACEHOLDER_BLOCKS
     const found = this.#claim(entry.path, (stats) => contents === undefined && isPlaceholder(stats))
     if (found !== undefined) return this.#setMetadata(file, entry, found)
     if (contents === undefined) return this.#createPlaceholder(file, entry, 'wx')

@@ -26,7 +26,7 @@ const OVERHEAD_BYTES = 4096
 /** If more files than this have changed, `transfer` may end with an extra, empty batch. */
 const MANY_FILES = 1000
 
-const UNPROVEN = failure('check-failed', 'the contents that restic read differ from the fetched files')
+const CONTENT_MISMATCH = failure('check-failed', 'the contents that restic read differ from the fetched files')
 
 interface Transfer {
   readonly writing: Writing
@@ -65,7 +65,7 @@ export function writeMirror(
     return chooseParent(context, previous, checkpoints)
       .andThen((parent) =>
         transfer(context, parent).orElse((failed) =>
-          failed === UNPROVEN && parent !== undefined ? transfer(context, undefined) : err(failed),
+          failed === CONTENT_MISMATCH && parent !== undefined ? transfer(context, undefined) : err(failed),
         ),
       )
       .andThen((stored) => draftOf(mirror, stored))
@@ -183,7 +183,7 @@ interface Batch {
   readonly isLast: boolean
 }
 
-/** Backs up the mirror. Fails with `UNPROVEN` if restic may have stored wrong contents, such as the zeros of a placeholder. */
+/** Backs up the mirror. Fails with `CONTENT_MISMATCH` if restic may have stored wrong contents, such as the zeros of a placeholder. */
 function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}: Batch): Async<SnapshotRecord> {
   return safeTry(async function* () {
     const comparison =
@@ -191,7 +191,7 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...WALKING, cwd: mirror.root})
     // restic reads a file again if the parent has lost its data, and then reports an incomplete backup.
-    if (outcome.code === INCOMPLETE && parent !== undefined) return err(UNPROVEN)
+    if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
 
@@ -199,7 +199,7 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
     // restic counts a file as new or changed only if it has read it. If it read more files than were fetched, it has
     // stored a placeholder.
     const hasReadFetched = total === expected.files && added + changed === expected.filled
-    return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(UNPROVEN)
+    return hasReadFetched && (yield* expected.isUntouched()) ? ok(record) : err(CONTENT_MISMATCH)
   })
 }
 

@@ -8,7 +8,7 @@ import {parseJson} from '../messages.js'
 const INTERVAL_MS = 1000
 
 /** The restic commands that print status lines. */
-const PASSES: ReadonlyMap<string | undefined, Pass> = new Map([
+const STATUS_COMMANDS: ReadonlyMap<string | undefined, Pass> = new Map([
   ['backup', {}],
   ['check', {action: 'verifying', isEstimate: true}],
   ['copy', {isEstimate: true}],
@@ -29,7 +29,7 @@ const RESTORED = / ([\d.]+ \w+), total \d+ \S+ ([\d.]+ \w+)/
  * prints none to a pipe, or 60 with `--json`. Commands whose output is data must not get the variable.
  */
 export function statusVariables(command: string | undefined): Readonly<Record<string, string>> {
-  return PASSES.has(command) ? {RESTIC_PROGRESS_FPS: String(1000 / INTERVAL_MS)} : {}
+  return STATUS_COMMANDS.has(command) ? {RESTIC_PROGRESS_FPS: String(1000 / INTERVAL_MS)} : {}
 }
 
 /**
@@ -42,7 +42,7 @@ export function followStatus(
   child: ChildProcess,
   packBytes: number,
 ): ((line: string) => boolean) | undefined {
-  const pass = PASSES.get(command)
+  const pass = STATUS_COMMANDS.get(command)
   if (pass === undefined) return undefined
   const transfer = currentTransfer()
   let meter: Meter | undefined

@@ -26,7 +26,7 @@ const MAX_SALVAGED_PACKS = 20
 const ORPHAN = /^pack ([\da-f]{8})[\da-f]*: not referenced in any index/gm
 
 /** The result of checking a remote repository. */
-interface Findings {
+interface CheckReport {
   /** The error output of restic; empty if it found no errors. */
   readonly errors: string
   readonly damaged: readonly DamagedPack[]
@@ -46,19 +46,19 @@ export function checkRemote(checked: Checked, wanted: Selection): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
     let selection = memory.damagedPacks === undefined ? 'all' : wanted
-    let found = yield* examine(checked, selection)
+    let found = yield* checkAndConfirmDamage(checked, selection)
     // Newly found damage suggests that the server has damaged other packs too, so read everything. Known damage does
     // not trigger this download.
     if (found.hasNewDamage && typeof selection !== 'string') {
       memory.recordDamage(memory.cause)
       selection = 'all'
-      found = yield* examine(checked, selection)
+      found = yield* checkAndConfirmDamage(checked, selection)
     }
 
     if (found.errors !== '' || found.damaged.length > 0) {
       if (!(await repair(checked, found))) return ok()
       // restic reads no data while an index is damaged.
-      found = yield* examine(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
+      found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
       if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
     }
 
@@ -116,7 +116,7 @@ export function checkWritten(checked: Checked): Async<boolean> {
 }
 
 /** Runs `restic check`, confirms the packs that it complains about, and records them. */
-function examine(checked: Checked, selection: Selection): Async<Findings> {
+function checkAndConfirmDamage(checked: Checked, selection: Selection): Async<CheckReport> {
   return safeTry(async function* () {
     const {cache, memory} = checked
     cache.evict(memory.damage === 'no' ? selection : 'all')
@@ -168,7 +168,7 @@ function stillDamaged(checked: Checked, packs: readonly DamagedPack[]): Async<re
  * Repairs a remote repository. Returns false if that is not possible, for example with a read-only login; the damage
  * then stays recorded.
  */
-async function repair(checked: Checked, {damaged, errors}: Findings): Promise<boolean> {
+async function repair(checked: Checked, {damaged, errors}: CheckReport): Promise<boolean> {
   const {cache, destination, repository} = checked
   // Do not try to repair on an append-only server, where each attempt would only add files.
   if (!destination.prune) return false

@@ -8,7 +8,7 @@ const MIN_ODD_DATES = 3
 const MIN_FLOOD = 100
 const FLOOD_FACTOR = 5
 /** Snapshots that arrive within this time may be out of order, because copying a repository sends them in any order. */
-const COPY_MS = 3_600_000
+const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
 /**
  * Describes what suggests forged snapshots: a flood, or dates that disagree with the arrival. A careful intruder leaves no such
@@ -43,7 +43,7 @@ function backdated(series: readonly ArrivedSnapshot[]): ArrivedSnapshot[] {
   let settled = 0
   let latestDate = -Infinity
   return series.filter(({arrivedAt, time}) => {
-    for (; series[settled]!.arrivedAt < arrivedAt - COPY_MS; settled++)
+    for (; series[settled]!.arrivedAt < arrivedAt - ARRIVAL_ORDER_TOLERANCE_MS; settled++)
       latestDate = Math.max(latestDate, Date.parse(series[settled]!.time))
     return Date.parse(time) < latestDate - DAY_MS
   })

@@ -55,7 +55,7 @@ export function capture<T>(context: Context, run: string, use: Use<T>): Async<Ca
     const removed = await inPhase('removing the snapshot', () => removeOwnSnapshots(context, cleaner, vm))
     const frozen = wasHealthy && !esxi.signal?.aborted ? await checkThawed(context) : undefined
     const cleanupFailure = started.isErr() ? started.error : frozen
-    if (captured.isErr()) return err(withAftermath(captured.error, vm, cleanupFailure))
+    if (captured.isErr()) return err(withRestartFailure(captured.error, vm, cleanupFailure))
     const left = removed.match(
       (warnings) => warnings,
       ({message}) => [`the snapshot of this backup may still exist; the next backup will remove it: ${message}`],
@@ -133,7 +133,7 @@ function explainLock(failed: Failure, {isRunning}: Vm): Failure {
   return {...failed, hint: 'Some ESXi versions lock even the frozen disks of a running VM. Set backup_mode: shutdown'}
 }
 
-function withAftermath(failed: Failure, {name}: Vm, aftermath: Failure | undefined): Failure {
+function withRestartFailure(failed: Failure, {name}: Vm, aftermath: Failure | undefined): Failure {
   if (aftermath === undefined) return failed
   return {...failed, message: `${failed.message}. ${name} may still be stopped: ${aftermath.message}`}
 }

@@ -64,7 +64,7 @@ function restoreToHost(context: Context, request: RestoreRequest, attempt: Resto
     const registered = vmx && vmAt(inventory, vmx)
     if (registered !== undefined) {
       if (before?.wasRunning === true) yield* powerOn(esxi, registered).mapErr(asComplete)
-      const notes = before === undefined ? [] : yield* notesOn(context, registered, undefined, [])
+      const notes = before === undefined ? [] : yield* replacedVmNotes(context, registered, undefined, [])
       return ok({vm: registered, notes, warnings: []})
     }
 
@@ -106,7 +106,7 @@ function restoreToHost(context: Context, request: RestoreRequest, attempt: Resto
     )
     if (swap.wasRunning) yield* powerOn(esxi, vm).mapErr(asComplete)
     const isReplacement = original !== undefined || wasUnregistered
-    return ok({vm, notes: isReplacement ? yield* notesOn(context, vm, original, formerDisks) : [], warnings})
+    return ok({vm, notes: isReplacement ? yield* replacedVmNotes(context, vm, original, formerDisks) : [], warnings})
   })
 }
 
@@ -171,7 +171,7 @@ function withoutOriginal(failed: Failure): RestoreFailure {
  * Returns notes on what happened to the replaced VM, and which of its files are still needed.
  * @param original undefined if an earlier attempt has unregistered it
  */
-function notesOn(
+function replacedVmNotes(
   {esxi}: Context,
   restored: Vm,
   original: Vm | undefined,

@@ -51,7 +51,7 @@ function stop(esxi: Esxi, vm: Vm): Async<unknown> {
 export function abandon(esxi: Esxi, swap: Swap, cause: Failure): Async<never> {
   const {folder, onDiscard, original, wasRunning} = swap
   const undo = async (): Promise<Result<never, RestoreFailure>> => {
-    const back = original === undefined ? ok() : await bringBack(esxi, original, wasRunning)
+    const back = original === undefined ? ok() : await registerOriginal(esxi, original, wasRunning)
     if (back.isErr() && original !== undefined) {
       const message = `${cause.message}. The original VM could not be put back: ${back.error.message}`
       return err({
@@ -70,7 +70,7 @@ export function abandon(esxi: Esxi, swap: Swap, cause: Failure): Async<never> {
   return new ResultAsync(undo())
 }
 
-function bringBack(esxi: Esxi, original: Vm, wasRunning: boolean): Async<unknown> {
+function registerOriginal(esxi: Esxi, original: Vm, wasRunning: boolean): Async<unknown> {
   return safeTry(async function* () {
     const vm = vmAt(yield* listVms(esxi), original.vmx) ?? (yield* register(esxi, original.vmx, original.name))
     return wasRunning ? powerOn(esxi, vm) : ok(undefined)

@@ -108,7 +108,7 @@ function uploadChains(
   const finished = new Set<string>()
   const attempt = (saved: SavedVm, read: ReadLayer, meter: Meter) =>
     safeTry(async function* () {
-      const placement = yield* place(context, saved, folder, datastores)
+      const placement = yield* chooseDatastores(context, saved, folder, datastores)
       yield* checkSpace(saved, placement, datastores, data.backup.sizeBytes)
       for (const parent of foldersOf(saved, placement)) {
         if (finished.has(parent.datastore)) continue
@@ -173,7 +173,7 @@ function retried<T>({session, signal}: Esxi, attempt: () => Async<T>): Async<T> 
  * Chooses the datastores for a restored VM. The names in the backup only select among the host's datastores. If one is
  * gone, the one with the most free space is used.
  */
-function place(
+function chooseDatastores(
   {esxi, settings}: Context,
   saved: SavedVm,
   folder: string,

@@ -109,7 +109,7 @@ describe('consoles on a real terminal', () => {
     open('proxmox lxc console dns')
     await logIn()
     await cluster.simulator.powerOff('pve1')
-    await session!.sees('error: the connection to the console of dns (container 200) broke\r\n')
+    await session!.sees('error: the connection to the console of dns (container 200) was lost\r\n')
     await endsWith(3)
   })
 

@@ -164,7 +164,7 @@ for (const pveVersion of NEWEST) {
       const template = await create('sql', '--class', 'vms')
       expect(template.exitCode).to.equal(5)
       expect(template.result.error.message)
-        .to.contain('the machine class "vms" names')
+        .to.contain('from the machine class "vms"')
         .and.to.contain('is a VM template')
       expect(writes()).to.deep.equal([])
       // Its other values are good for anything.

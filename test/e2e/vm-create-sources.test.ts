@@ -153,7 +153,7 @@ for (const pveVersion of NEWEST) {
       expect(byVolume.json()).to.include({node: 'pve3'})
       expect(byVolume.json().placement.rejected).to.deep.include({
         node: 'pve2',
-        reason: 'local:import/debian-12.qcow2 is not there',
+        reason: 'local:import/debian-12.qcow2 is not available on this node',
       })
 
       const other = http.createServer((_request, response) => response.setHeader('content-length', 9).end('something'))

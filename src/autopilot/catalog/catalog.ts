@@ -55,7 +55,7 @@ export class Catalog {
     const owners = this.database.all(sql).map((row) => ({file: String(row['file']), service: String(row['service'])}))
     const owned = new Set(owners.flatMap(({file, service}) => (file === this.file ? service : [])))
     for (const {file, service} of owners) {
-      // Migrated records have no file if their run was not recorded.
+      // Records migrated from an older version have no config file if their run was not recorded.
       const isOrphan = file === '' || (!owned.has(service) && !exists(file))
       if (!isOrphan || !services.includes(service)) continue
       this.database.transaction(() => {
@@ -130,7 +130,7 @@ export class Catalog {
   *eachReplica(target: Target): Generator<Replica> {
     const scan = this.scan(target)
     if (scan === undefined && this.#scanRow(target) !== undefined) return
-    // Migrated records have an empty address or medium until their first scan.
+    // Records migrated from an older version have an empty address or disk ID until their first scan.
     const sql = `select replica from replicas where file = ? and service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`

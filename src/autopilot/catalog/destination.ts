@@ -160,7 +160,7 @@ export interface Listed {
   readonly objectId?: string
   /** Damage that is visible without reading the data, or that an earlier check of the repository found. */
   readonly damage?: Damage
-  /** Set if `verify` could not learn more than this listing did, as on a Proxmox storage. */
+  /** Set if the listing already checks everything that `verify` could, as on a Proxmox storage. */
   readonly isVerified?: true
   /** Set if the destination refuses to delete the replica. */
   readonly isProtected?: true

@@ -12,7 +12,7 @@ import {isOpen, unchanged} from './changes/wording.js'
 import {METADATA_FOLDER} from './metadata.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js'
 
-/** What earlier backups have shown about a service. Plain JSON, stored in the state database. */
+/** The facts learned from the earlier backups of a service. Plain JSON, stored in the state database. */
 export interface History extends FileHistory {
   readonly warnings?: readonly SeenWarning[]
   /** `backup_paths` at the time of the previous backup. */

@@ -83,7 +83,7 @@ export interface Stream {
   readonly subtree?: (path: string) => Stream
 }
 
-/** A guest that its hypervisor writes to a storage by itself, as vzdump does. */
+/** A guest backup that the hypervisor writes directly to a storage, as vzdump does. */
 export interface NativeBackup {
   readonly hypervisor: string
   /** Volume ID of the stored backup. Absent for a guest that is about to be backed up. */

@@ -22,7 +22,10 @@ export interface Summary {
   readonly components?: readonly Component[]
   /** Warnings from tar, restic, vzdump or a plugin. */
   readonly warnings?: readonly string[]
-  /** The findings that were open when the backup was made. They bring holds back after the state database is lost. */
+  /**
+   * The findings that were open when the backup was made. They allow the holds to be rebuilt after the state database
+   * is lost.
+   */
   readonly findings?: readonly Finding[]
   /** The baselines at the time of the backup: earlier backups that were kept because a slow loss might have begun. */
   readonly baselines?: readonly Hold[]
@@ -53,7 +56,10 @@ export interface Receipt extends Label, Summary {
 }
 
 export interface Damage {
-  /** A sentence that names the replica: `2026-01-31T03-30-00Z.tar.zst has 10 bytes instead of 4096`. */
+  /**
+   * A sentence that describes the damage and names the replica: `2026-01-31T03-30-00Z.tar.zst has 10 bytes instead of
+   * 4096`.
+   */
   readonly message: string
   /** Set if the repository is damaged, but it is not known whether this replica is affected. A restore may still try it. */
   readonly isUncertain?: true
@@ -146,7 +152,7 @@ export interface FindingDraft {
   readonly subject: string
   /** A `problem` means that data is unprotected or may not come back. With a `notice`, the service is still ok. */
   readonly severity: 'notice' | 'problem'
-  /** One sentence without a final period: `/srv/photos lost 120 of 400 files`. */
+  /** The text of the finding, as one sentence without a final period: `/srv/photos lost 120 of 400 files`. */
   readonly message: string
   /**
    * The advice for the user if the change was not intended. The command that acknowledges the finding is appended

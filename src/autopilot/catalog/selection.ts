@@ -18,7 +18,7 @@ export interface Backup extends Receipt {
   readonly mayBeIntact?: true
   /** Set if the state is `unknown` for lack of a signature, and not because the destination named another origin. */
   readonly isUnsigned?: true
-  /** Set if a damaged backup would otherwise have the state `unknown`. */
+  /** Set if a damaged backup is also unauthenticated, so that its state would otherwise be `unknown`. */
   readonly isAlsoUnknown?: true
   /** IDs of the findings that hold the backup, or `baseline`. */
   readonly heldBy?: readonly string[]

@@ -18,7 +18,7 @@ export interface Assessment {
   readonly needsRead: boolean
   /** When the replica was last read, in ms since 1970; 0 for never. */
   readonly readAt: number
-  /** The observation that decided the condition. */
+  /** The observation that determined the condition of the replica. */
   readonly cause?: Observation
 }
 

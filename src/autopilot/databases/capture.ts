@@ -112,7 +112,8 @@ function captureWithEngineTools(
   const {host} = stage
   return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
     withSession(database, dumper, {host, writers}, (session) =>
-      // A server that answers but cannot be dumped may be damaged, whatever its files do.
+      // A failed dump of a reachable server is always a problem: the server may be damaged even if its files do not
+      // change.
       inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
         ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
       ),

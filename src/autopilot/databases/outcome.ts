@@ -28,7 +28,7 @@ export interface Outcome {
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts
-  /** For the method `files`: why no better method was possible. */
+  /** Why the database had to be read as plain files. Set only for the method `files`. */
   readonly obstacle?: Failure
   readonly problem?: Problem
 }

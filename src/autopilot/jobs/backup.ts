@@ -144,7 +144,7 @@ export class BackupRuns extends ServiceRuns<ServiceResult, BackupOptions> {
       if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
-      // A run that was killed may have stored its backup already. Only a finished receipt has components.
+      // A killed run may already have stored its backup. That backup is complete if its receipt has components.
       const finished = catalog
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)

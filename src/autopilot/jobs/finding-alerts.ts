@@ -6,7 +6,7 @@ import {outageBehind} from '../runs/outages.js'
 import type {ProblemEvent, Severity} from '../settings/notification.js'
 import {PRIMARY} from '../settings/target.js'
 
-/** An alert's title has to make sense alone, on a lock screen. */
+/** The alert title for each kind of finding. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
   'backup-too-old': (noun) => `no recent ${noun}`,

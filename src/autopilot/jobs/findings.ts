@@ -69,7 +69,8 @@ export function reviewTarget(autopilot: Autopilot, target: Target): void {
 function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
   const scope = scopeOf(target, REPLICA_FINDINGS)
   autopilot.state.transaction(() => {
-    // The exports share their destinations with the services, whose findings already report a failing disk.
+    // Open no findings for the replicas of cluster exports. They share their destinations with the services, whose
+    // findings already report a failing disk.
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(

@@ -68,7 +68,8 @@ export function inspectBackup(
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
     const modified = diff?.unwrapOr(undefined)
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
-    // Sizes and modification times are still compared, but they miss encryption that preserves both.
+    // If the contents cannot be compared, sizes and modification times still are. Warn, because that misses encryption
+    // that preserves both.
     if (diff?.isErr() === true)
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
     const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
@@ -133,7 +134,8 @@ async function heldFileLists(
   readFiles: TableReader,
 ): Promise<Map<string, FileTable>> {
   const lists = new Map<string, FileTable>()
-  // The file list of a damaged backup is often intact. Without a list, a finding could never be resolved.
+  // Try damaged backups too, because their file list is often intact. Without a list, a finding could never be
+  // resolved.
   const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
   for (const backup of ordered) {
     if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue

@@ -291,8 +291,8 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
 }
 
 /**
- * A backup that was offline when the state database was rebuilt may be the last one with the data. It becomes a baseline, so
- * that retention keeps it until the next backup was compared with it.
+ * Keeps a backup that was offline when the state database was rebuilt, because it may be the last one with lost data.
+ * It becomes a baseline, so that retention keeps it until the next backup was compared with it.
  */
 function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
   const {catalog} = autopilot

@@ -36,7 +36,7 @@ export async function refreshTargets(
   const batch = new ScanBatch(autopilot, targets)
   const refresh = (target: Target) =>
     scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
-      // A run may be deleting replicas, which a read would mistake for damage.
+      // Skip targets that a run is working on. It may be deleting replicas, which a read would mistake for damage.
       state.isRunning(target.name) ? ok() : scrubTarget(autopilot, target, destination, budgetBytes / targets.length),
     )
   // The primary destination comes first, because a copy's destination is compared with it.
@@ -122,7 +122,7 @@ function rereadWithinBudget(
     catalog
       .replicas(stored)
       .reduce((sum, replica) => sum + (assess(replica).condition === 'missing' ? 0 : replica.receipt.sizeBytes), 0)
-  // All services at a destination share a budget in bytes.
+  // If the read budget is given in bytes, all services at a destination share it.
   const sharing = readBack !== undefined && 'bytes' in readBack ? settings.services : []
   const totalBytes = sharing.reduce((sum, service) => sum + bytesOf({...target, service}), 0)
   const cycleMs = DAY_MS / dailyShare(readBack, totalBytes)
@@ -167,7 +167,7 @@ export function readReplica(
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)
     reviewTarget(autopilot, target)
-    // A foreign backup has no record, so this read is all that is known about it.
+    // A foreign backup is not in the catalog, so its condition depends on this read alone.
     const replica = catalog.replicas(target).find((recorded) => recorded.receipt.id === receipt.id)
     const {condition, reason} = assess(replica ?? {receipt, observations: [observation]})
     return condition === 'damaged' ? reason : undefined

@@ -51,7 +51,7 @@ export function portableVariables(repository: string, login: Login): Variables {
   return remotes.areKnown ? {...portable, files: {...portable.files, RCLONE_CONFIG: remotes.ownConfig()}} : portable
 }
 
-/** Replaces the variables that name a small file with its contents. */
+/** Replaces each environment variable that names a small file with the contents of that file. */
 function withFiles(login: Login): Variables {
   const entries = Object.entries(login).toSorted(([a], [b]) => a.localeCompare(b))
   const files = entries.flatMap(([name, value]) => {

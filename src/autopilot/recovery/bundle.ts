@@ -8,7 +8,9 @@ export interface BundledGuest {
   /** The node that the guest was on. Empty if the bundle was made from a recovery kit alone. */
   readonly node: string
   readonly wasRunning: boolean
-  /** The configuration in its newest backup, as `vzdump/extractconfig` prints it. Empty if it could not be read. */
+  /**
+   * The guest's configuration in its newest backup, as `vzdump/extractconfig` prints it. Empty if it could not be read.
+   */
   readonly savedConfig: string
 }
 

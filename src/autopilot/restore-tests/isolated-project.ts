@@ -111,7 +111,8 @@ export function isolatedProject(project: string, services: readonly TestService[
       service === owner || needs(owner).includes(service)
         ? {network_mode: 'none', extra_hosts: hosts, depends_on: dependencies}
         : {
-            // Compose 1 would resolve `service:` to the default network while the owner is only created.
+            // Name the container directly. Compose 1 would resolve `service:` to the default network until the
+            // network's owner has started.
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }

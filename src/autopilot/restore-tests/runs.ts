@@ -32,7 +32,7 @@ export interface RestoreTestResult extends Tested {
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
 
-/** Describes what a passed test has proven about a backup: `works after 33s`. */
+/** Describes the result of a passed restore test, such as `works after 33s`. */
 export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds'>): string {
   const duration = formatDuration(result.seconds)
   const limit = limitOf(result)

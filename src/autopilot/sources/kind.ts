@@ -74,7 +74,7 @@ export interface ServiceFiles {
   ): Async<RestoreSteps>
   /** Describes the restore that `prepareRestore` would prepare. Changes nothing. */
   previewRestore?(service: ServiceSettings, storedPaths: readonly string[], programs: Programs): Async<RestorePreview>
-  /** Stops a service without `prepareRestore` for a restore in place. Returns the step that starts it again. */
+  /** Stops a service that has no `prepareRestore`, for a restore in place. Returns the step that starts it again. */
   stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
   /** A warning to show before the user confirms a restore in place. */
   readonly inPlaceWarning?: string

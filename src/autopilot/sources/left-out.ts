@@ -86,7 +86,7 @@ function pathsOfNeighbours({host, name}: ServiceSettings, services: readonly Ser
     .flatMap(({compose, paths}) => (compose === undefined ? paths : [...paths, compose]))
 }
 
-/** Returns a few paths that contain all the given ones. */
+/** Shortens a list of paths to a few parent folders that contain them all. */
 function summarize(files: readonly string[]): string[] {
   const upTo = (depth: number): string[] => [...new Set(files.map((file) => file.split('/', depth + 1).join('/')))]
   return outermost(upTo(DEPTHS.find((depth) => upTo(depth).length <= MAX_PATHS) ?? 1))

@@ -56,7 +56,8 @@ export function pipeInto(stream: Pick<Stream, 'read'>, program: Program, program
       })
     })
     const failed = started.running && failureOfProgram(program, await started.running.ended)
-    // An unreadable backup also makes the program fail, but the failure of the read explains why.
+    // Report the read failure first. An unreadable backup also makes the program fail, but only the read failure
+    // explains why.
     if (read.isErr() && (failed === undefined || isReplicaAtFault(read.error))) return err(read.error)
     return failed === undefined ? ok() : err(failed)
   }

@@ -5,7 +5,7 @@ import type {Selection} from './selection.js'
 
 /** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
 const TRUNCATED_SHARE = 0.25
-/** Smaller files, such as lock and state files, count as truncated only if they are empty. */
+/** Files below this size, such as lock and state files, count as truncated only if they become empty. */
 const MIN_TRUNCATED_BYTES = 1024
 /**
  * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their size may change arbitrarily.
@@ -145,7 +145,8 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   // Modification times have one-second resolution, so a file written during the earlier backup can change again without
   // a new time. If the clocks disagree, this exception is missed, which causes at most one false notice.
   const wasInUse = modifiedAt >= Math.floor(earlier.time / 1000) && modifiedAt <= current.time / 1000
-  // The snapshot of a SQLite database includes its write-ahead log, which does not touch the main file.
+  // The backup of an SQLite database includes its write-ahead log, so its contents can change while the main file keeps
+  // its time.
   return wasInUse || current.files.has(`${before.path}-wal`) ? 'overwritten' : 'corrupted'
 }
 

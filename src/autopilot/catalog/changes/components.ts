@@ -70,7 +70,7 @@ function stillApplies(finding: Finding, {components, comparisonWith}: ComponentC
   if (finding.kind !== 'component-empty') return false
   if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
   if (component === undefined || component.files === 0) return true
-  // New files on a bare mount point do not mean that the disk is back.
+  // Compare with the held backup, because new files on an empty mount point do not mean that the disk is mounted again.
   const comparison = comparisonWith(hold)
   return comparison === undefined || hasLostMostFiles(component, comparison)
 }

@@ -96,7 +96,7 @@ function rotatedSeries(latest: Comparison | undefined): Set<string> {
     const series = file.path.slice(0, -suffix.length)
     const before = latest?.earlier.files.get(series + suffix.replace(/\d+/, (number) => String(Number(number) - 1)))
     const replaced = latest?.earlier.files.get(file.path)
-    // Without checksums, files of equal size and time look alike although they were overwritten in place.
+    // Without checksums, a file that was overwritten in place looks unchanged if it keeps its size and time.
     if (before !== undefined && isSame(before, file) && !(replaced && isSame(replaced, file))) rotated.add(series)
   }
   return rotated

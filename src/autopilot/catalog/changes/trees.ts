@@ -24,7 +24,7 @@ export interface Tally {
   gone: number
 }
 
-/** A directory with the counts of all files below it, or a single vital file. */
+/** A directory with the counts of all files below it, or a single critical file such as a database. */
 export interface Tree extends Tally {
   readonly name: string
   readonly parent: Tree | undefined

@@ -212,7 +212,7 @@ export function countRows(outline: string): ReadonlyMap<string, number> | undefi
     const text = entry.slice(entry.indexOf(':') + 1)
     isComplete = firstRow === undefined && text.endsWith(' dump complete')
     if (firstRow !== undefined) {
-      // A row can look like any other line, except for the one that ends the data.
+      // Inside table data, look only for the end marker, because a row can look like any other line of the dump.
       if (text !== String.raw`\.`) continue
       if (table !== undefined) addRows(tables, table, line - firstRow)
       firstRow = undefined

@@ -16,8 +16,8 @@ import {listFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackup} from './upload.js'
 
 /**
- * A folder with one subfolder per service. Each backup consists of a compressed archive, a list of its files, and a signed
- * manifest. Others may be able to write to the folder.
+ * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed
+ * archive, a list of its files, and a signed manifest. Others may be able to write to the folder.
  */
 export const archiveFolder: DestinationKind = {
   matches: ({destination: {backup}}) => backup.backend === 'files' && backup.root !== undefined,

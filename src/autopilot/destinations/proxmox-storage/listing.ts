@@ -38,7 +38,8 @@ export function listBackups(context: StorageContext, {known, withOthers = false}
     const location = yield* locate(context, known)
     const {guest, storage, vmid} = location
     const expected = yield* listExpected(context, location, known)
-    // After the guest or the state database was lost, the backups of a former guest may be all there is to restore.
+    // After the guest or the state database was lost, the backups of a former guest may be the only ones left to
+    // restore.
     const hasNothingElse = guest === undefined ? !expected.some(({isAuthentic}) => isAuthentic) : expected.length === 0
     // Only the primary destination searches other storages. For a copy destination, the search would find the
     // originals.

@@ -21,8 +21,9 @@ export interface Ownership {
 const MAX_CONFIG_READS = 32
 
 /**
- * Decides which volumes belong to the service's guest. The mark and the VMID are not enough: Proxmox VE reuses VMIDs, and other
- * servers write to the same storage. Usually all volumes are known, and no request is needed.
+ * Decides which volumes belong to the service's guest. The service's marker in the notes and the VMID are not enough:
+ * Proxmox VE reuses VMIDs, and other servers write to the same storage. Usually all volumes are known, and no request
+ * is needed.
  * @param guest undefined if it was deleted
  * @param volumes the marked volumes with the guest's VMID, newest first
  */

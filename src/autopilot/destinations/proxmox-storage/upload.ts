@@ -41,7 +41,7 @@ interface Dump {
   readonly waitOptions: WaitOptions
 }
 
-/** Backs a guest up with vzdump. A copy is a second vzdump with the mark of the original's run. */
+/** Backs up a guest with vzdump. A copy is a second vzdump whose notes name the run of the original backup. */
 export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, replaces}: UploadOptions): Upload {
   let stored: {readonly volume: MarkedVolume; readonly checksum: string | undefined} | undefined
   return {

@@ -18,14 +18,14 @@ import {nameOf} from '../../hypervisors/proxmox/volume-files.js'
 import {isInCluster, type Target} from '../../settings/target.js'
 import {backupStorage} from './storage-choice.js'
 
-/** One operation on a guest service at one of its Proxmox storages. */
+/** The context of one operation on the backups of a guest on a Proxmox storage. */
 export interface StorageContext extends Target {
   readonly autopilot: Autopilot
   readonly pve: Pve
   readonly reads: ClusterReads
 }
 
-/** A complete backup whose notes have the mark of the service. Anyone who may back up a guest can write such a note. */
+/** A complete backup whose notes name the service. Anyone who may back up a guest can write such a note. */
 export interface MarkedVolume extends Backup {
   readonly run: string
 }

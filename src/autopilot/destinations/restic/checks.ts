@@ -99,7 +99,8 @@ export function readChanged(checked: Checked, occasion: ReadTrigger): Async<read
       return ok([])
     }
 
-    // Snapshot files are not counted, because every backup replaces one.
+    // Do not count snapshot files when checking for deleted files, because every backup replaces one when it is
+    // retagged.
     const packsAndIndexes = files.filter(({kind}) => kind !== 'snapshots')
     const damaged = yield* folder.findDamaged(changed)
     // Count overwritten files as still present. Their new ctime removes them from the old files, but they were not

@@ -92,7 +92,10 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Asy
     const first = yield* ResultAsync.fromThrowable(async () => nodes.next().value, sinkFailure)()
     let next = first
 
-    /** Reports the nodes that the archive lacks, up to the given path, and returns the node of that path. */
+    /**
+     * Reports the files that restic lists but leaves out of its archive, up to the given path, and returns the entry
+     * for that path.
+     */
     async function skipTo(name?: string): Promise<SnapshotEntry | undefined> {
       for (let node = next; node !== undefined; node = next) {
         next = nodes.next().value

@@ -136,7 +136,7 @@ function copyInside(folder: RepositoryFolder, password: string): void {
   try {
     folder.within([], (repository) => repository.createText(PASSWORD_INSIDE, `${password}\n`))
   } catch {
-    // The disk may be full or read-only.
+    // Ignore the error, because the disk may be full or read-only.
   }
 }
 

@@ -99,7 +99,7 @@ function connect(autopilot: Autopilot, site: Site): Async<OpenRepository | undef
     const opened = autopilot.part(Repositories).opened.get(memoryKey(autopilot, site))
     if (opened !== undefined) return ok(opened)
     const repository = yield* newRepository(autopilot, site)
-    // The marker identifies a local repository, so no process is needed here.
+    // The marker file identifies a local repository, so restic need not be run to get its ID.
     if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
 
     const found = yield* repository.identify()

@@ -13,7 +13,7 @@ import type {OpenRepository} from './open.js'
 import type {Restic} from './restic.js'
 import {contentsOf, FILES, INDEXED, streamFile, type SnapshotRecord} from './snapshots.js'
 
-/** The payload form that this driver offers. Another repository needs both fields to copy the snapshot. */
+/** The payload form for a restic snapshot, with the fields that another repository needs to copy it. */
 export interface ResticSnapshot extends Snapshot {
   readonly record: SnapshotRecord
   readonly restic: Restic

@@ -129,7 +129,8 @@ function upload(
     const mirrors = mirrorFolder(autopilot.installation.cacheFolder)
     return safeTry(async function* () {
       const base = tree === undefined && fileSet === undefined ? undefined : yield* usableParent()
-      // Each switch between a mirror and direct reads makes restic read all files again, so a mirrored service stays mirrored.
+      // Keep using the mirror for a service that already has one, because switching to direct reads makes restic read
+      // all files again.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base, service).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined)
         return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)

@@ -5,7 +5,7 @@ import type {ServiceSettings} from '../../settings/settings.js'
 import {Esxi} from './api/client.js'
 import {Session} from './api/session.js'
 
-/** What the driver needs to work on the VM of one service. */
+/** The context that the ESXi driver needs to work on the VM of one service. */
 export interface Context {
   readonly autopilot: Autopilot
   readonly service: ServiceSettings

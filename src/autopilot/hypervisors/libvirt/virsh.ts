@@ -103,7 +103,7 @@ export function domainOf({domain = '', host}: ServiceSettings, programs: Program
   return new LibvirtHost(host, programs).domain(domain)
 }
 
-/** Returns the run that the name of a test guest contains, or undefined for the name of another domain. */
+/** Extracts the run ID from the name of a test guest. Returns undefined for any other domain. */
 export function runOfTestGuest(name: string): string | undefined {
   return /^test-.*-(\d{8}-\d{6}-[0-9a-z]{4})$/.exec(name)?.[1]
 }

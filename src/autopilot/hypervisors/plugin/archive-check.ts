@@ -24,7 +24,7 @@ export class ArchiveCheck {
   update(chunk: Uint8Array): void {
     this.bytes += chunk.length
     for (const piece of this.#splitter.split(chunk)) {
-      // Padding is always shorter than a block.
+      // The padding after a file is always shorter than a tar block, which distinguishes it from the end marker.
       if (piece.kind === 'other' && piece.bytes.length === BLOCK_BYTES) this.#hasEnded = true
       if (piece.kind !== 'header') continue
       this.#continuesAfterEnd ||= this.#hasEnded

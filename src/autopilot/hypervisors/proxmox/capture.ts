@@ -82,7 +82,8 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     if (formerName === undefined || formerName === guest.name) return ok()
     const current = yield* pve.repository(GuestRepository).config(guest)
     const saved = await pve.repository(BackupRepository).config(found.value.node, volume).unwrapOr('')
-    // Only the identity distinguishes a renamed guest from a new one, because a clone has the creation time of its template.
+    // Only the UUID or MAC addresses distinguish a renamed guest from a new one. The creation time does not, because a
+    // clone inherits it from its template.
     if (isSameGuest(guest.type, current, parseSavedConfig(saved).values)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} was ${formerName}, and is ${guestLabel(guest)} now`
     return fail('conflict', message, {

@@ -5,7 +5,10 @@ import {parsePropertyString} from '../../../domain/text/property-string.js'
 
 type Config = Readonly<Record<string, unknown>>
 
-/** Options that cannot connect a guest to anything. All other options count as connections, including unknown ones. */
+/**
+ * The options that cannot connect a guest to a network, a device or its node. All other options count as connections,
+ * including unknown ones.
+ */
 const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   qemu: /^(?:acpi|affinity|agent|allow-ksm|arch|audio0|autostart|balloon|bios|boot|bootdisk|ci(?:custom|password|type|upgrade|user)|cores|cpu|cpulimit|cpuunits|description|digest|freeze|hotplug|hugepages|intel-tdx|amd-sev|ipconfig\d+|keephugepages|keyboard|kvm|localtime|machine|memory|meta|migrate_(?:downtime|speed)|name|nameserver|numa\d*|ostype|parent|protection|reboot|rng0|running(?:cpu|machine|-nets-host-mtu)|scsihw|searchdomain|shares|smbios1|smp|sockets|spice_enhancements|sshkeys|startdate|startup|tablet|tags|tdf|unused\d+|vcpus|vga|vmgenid|vmstatestorage|watchdog)$/,
   lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,

@@ -95,7 +95,7 @@ export class ClusterReads {
   }
 
   /**
-   * Lists the backups that have the mark of a service, whatever their VMID.
+   * Lists the backups whose notes name a service, whatever their VMID.
    * @param storage by default, all storages
    */
   markedBackups(service: ServiceSettings, storage?: string): Async<BackupInventory> {

@@ -173,7 +173,8 @@ function volumeFor(
   {onProgress, progress}: RestoreContext,
 ): Async<{readonly volume: string; readonly isStaged: boolean}> {
   return safeTry(async function* () {
-    // Earlier versions recorded the volume of a staged copy as the backup's ID, which its destination does not know.
+    // Earlier versions recorded the temporary volume on the cluster as the backup's ID. The copy's destination does not
+    // know that ID.
     if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
     if (progress.staged !== undefined) {
       const pve = yield* await autopilot.cluster()

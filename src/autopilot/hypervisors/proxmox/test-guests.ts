@@ -98,7 +98,7 @@ export class TestGuests extends Service {
 
   /** Inspects the original guest, which may be stopped or deleted. */
   async original(service: ServiceSettings): Promise<Baseline> {
-    // Containers need no agent, so they have to answer even if the original is stopped.
+    // Containers need no guest agent, so a test container must be able to run commands even if the original is stopped.
     const unseen: Baseline = service.type === 'lxc' ? {failedUnits: []} : {failedUnits: [], shell: 'unknown'}
     const found = await this.pve.service(GuestService).find(...guestSelector(service))
     if (found.isErr()) return unseen
@@ -170,7 +170,7 @@ export class TestGuests extends Service {
       ...(type === 'qemu' && {ssh: (node: string, words: NodeCommand) => this.onNode(node, words)}),
       settings: {
         storage: {from: new Map(), ...defined({all: storage})},
-        // A protected guest could not be deleted after the test.
+        // Turn off protection, or the guest could not be deleted after the test.
         options: {...standIns(type, saved), ...label, protection: '0', ...(silent && {serial0: 'socket'})},
       },
     })

@@ -139,7 +139,10 @@ class LenientRun {
     return ok(undefined)
   }
 
-  /** Removes what the engine would refuse, until the rest is consistent. Returns the changes in dependency order. */
+  /**
+   * Removes the resources and settings that the apply engine would refuse, until the rest is consistent. Returns the
+   * changes in dependency order.
+   */
   private async accepted(wanted: readonly Desired[]): Promise<Result<Desired[], Failure>> {
     if (wanted.length === 0) return ok([])
     const diff = await this.service.diff(wanted, this.settings)

@@ -61,7 +61,9 @@ export function bridgesOf(guest: SavedGuest): string[] {
     .flatMap(([, value]) => parsePropertyString(value).get('bridge') ?? [])
 }
 
-/** Decides where and how one guest comes back. A guest that cannot come back is `blocked`, which is not a failure. */
+/**
+ * Decides where and how one guest is restored. A guest that cannot be restored is `blocked`, which is not a failure.
+ */
 export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync<PlannedGuest, Failure> {
   const {type, vmid} = guest
   const values = valuesOf(guest)

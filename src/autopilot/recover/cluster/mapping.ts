@@ -86,7 +86,7 @@ export function mapNodes(
   return {mapping, of}
 }
 
-/** Removes the items that repeat an earlier one. */
+/** Removes duplicates from a list. */
 export function distinct<T>(items: readonly T[]): T[] {
   return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()]
 }

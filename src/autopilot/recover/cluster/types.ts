@@ -24,7 +24,7 @@ export interface Note {
 
 export type MappedKind = 'bridge' | 'node' | 'storage'
 
-/** A name of the old cluster that is replaced. `--map KIND:FROM=TO` gives the same result. */
+/** A node, storage or bridge of the old cluster, and its replacement. `--map KIND:FROM=TO` gives the same result. */
 export interface Mapped {
   readonly kind: MappedKind
   readonly from: string

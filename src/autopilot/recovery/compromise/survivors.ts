@@ -59,7 +59,8 @@ export async function survivorsOfCompromise(
     .flatMap(outcomesOf)
     .filter((outcome) => 'receipt' in outcome)
   const starts = recoverySources(bundles, await currentKits(autopilot))
-  // The kit for a folder contains the config if a backup server may outlive that folder.
+  // If backups go to a folder, the recovery kit contains the config itself whenever a backup server could survive the
+  // loss of that folder.
   const folders = bundleTargets(settings).filter(
     ({destination}) => destination.backup.repository?.startsWith('/') ?? true,
   )
@@ -76,7 +77,7 @@ export async function survivorsOfCompromise(
     const opening = starts.filter(({hasKit, hasPasswords}) =>
       storage === undefined ? hasPasswords || !isEncrypted(backup) : hasKit,
     )
-    // A service without new backups is in no recovery, but `backup restore` still finds its old ones.
+    // `recover` skips a service whose backups are turned off, but `backup restore` still finds its old backups.
     if (opening.some(({targets}) => !target.service.backup || (targets?.includes(target.name) ?? true)))
       return undefined
     if (opening[0] !== undefined)

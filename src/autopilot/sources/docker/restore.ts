@@ -51,7 +51,7 @@ interface Context extends Docker {
 interface Survey extends Roots {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
-  /** The symbolic links through which the containers reach the roots, and their targets on the host. */
+  /** The symbolic links through which the containers reach the restored paths, and their targets on the host. */
   readonly links: ReadonlyMap<string, string>
 }
 
@@ -284,7 +284,7 @@ function obtainImages(
 
 function stopContainers(record: ApplicationRecord, daemon: Docker): Async<void> {
   return safeTry(async function* () {
-    // A container that manages its siblings may start one of them while it is being stopped.
+    // Retry, because a container that manages other containers may start one again while they are being stopped.
     for (let attempt = 0; attempt < 3; attempt++) {
       const running = (yield* membersOf(record, daemon)).filter((container) => isRunning(container))
       if (running.length === 0) return ok()

@@ -190,7 +190,7 @@ function checkWriters(service: string, path: string, users: readonly Neighbor[])
   })
 }
 
-/** Returns the other containers that use a root, each with only the paths that overlap it. */
+/** Returns the other containers that use a restored path, each with only its paths that overlap it. */
 function usersOf(root: string, neighbors: readonly Neighbor[], projectFolder: string | undefined): Neighbor[] {
   // Portainer, Dockge and file managers mount the parent folder of all projects, but keep no data of their own in those
   // projects.

@@ -5,7 +5,9 @@ const DUMP_NAME = /\.(?:sql|dump|pgdump|pgsql|archive)(?:\.(?:gz|zst|xz|bz2|lz4|
 const ARCHIVE_NAME = /\.(?:t?gz|t?xz|zst|bz2|lz4|tar|zip|bak)$/i
 const TAR_NAME = /\.(?:tgz|tar(?:\.\w+)?)$/i
 const DUMP_WORD = /dump|backup|export/i
-/** Logs, also rotated ones, and the folders in which applications receive and cache files. */
+/**
+ * Matches files that are never dumps: logs, including rotated ones, and the upload and cache folders of applications.
+ */
 const APPLICATION_FILE = /(?:^|[/._-])logs?(?:[/._-]|$)|\.\d{1,3}\.\w+$|(?:^|\/)\.?(?:uploads?|cache|te?mp)\//i
 /** Matches temporary files that are renamed once complete, and the files that backups stage. */
 const TEMPORARY_FILE = /\.(?:te?mp|part|partial|crdownload)$|^\/var\/tmp\/homelab-(?:\d{8}|process)-/i

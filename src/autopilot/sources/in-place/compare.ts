@@ -12,9 +12,9 @@ const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
 
 /** The changes that a restore has to make. Only topmost paths are listed: a directory stands for its contents. */
 export interface Changes extends Survey {
-  /** The paths that are moved aside. */
+  /** The existing paths that the restore moves aside. */
   readonly displaced: readonly ByteString[]
-  /** The paths that are taken from the backup. */
+  /** The paths that the restore takes from the backup. */
   readonly incoming: readonly ByteString[]
   readonly warnings: readonly string[]
 }

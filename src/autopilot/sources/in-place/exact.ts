@@ -52,7 +52,8 @@ export function restoreExactly(restore: ExactRestore): Async<string[]> {
     const wanted = tree.get(path)
     const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
     hasOtherAttributes ||= isAdjusted
-    // An undo must not give an old time to a file that the restore has left alone, because it may have changed since.
+    // Record no time for a file that the restore leaves unchanged. It may be edited later, and an undo must not reset
+    // its time.
     listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
     const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
     if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))

@@ -104,7 +104,7 @@ export class Journal {
     })
   }
 
-  /** Records an attempt before it changes anything. */
+  /** Records an attempt at a restore, before the attempt changes anything. */
   add(attempt: Attempt): Async<void> {
     return tryFiles('record the restore', () => {
       if (this.#folder === undefined) throw new Error('there is no state folder')
@@ -127,7 +127,7 @@ export class Journal {
     })
   }
 
-  /** Forgets the latest attempt. */
+  /** Deletes the record of the latest restore attempt. */
   removeLast(): Async<void> {
     return tryFiles('record the undo', () => fs.rmSync(this.#files().at(-1)!))
   }

@@ -157,7 +157,9 @@ function journalsOf(root: Root): Root[] {
   }))
 }
 
-/** Adds the directories that are missing between the roots and their files. Fails if a file lies below a link. */
+/**
+ * Adds the missing directories between the restored paths and their files. Fails if a file lies below a symbolic link.
+ */
 function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
   for (const path of tree.keys()) {
     if (roots.has(path)) continue

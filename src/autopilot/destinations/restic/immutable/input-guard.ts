@@ -5,7 +5,10 @@ import {Result} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import type {Program} from '../../../programs/program.js'
 
-/** Runs "$@" with its input from a relay, which holds the pipe open until it has killed the program. $0 is a private folder. */
+/**
+ * Shell script that runs "$@" with its input from a relay process. Without a confirmation, the relay kills the program
+ * before closing the pipe. $0 is a private folder.
+ */
 const RELAY = `mkfifo "$0/input" || exit
 exec 3<&0
 (trap '' HUP INT TERM; cat <&3 && test -e "$0/complete" || kill -KILL $$; rm -rf "$0") >"$0/input" 2>/dev/null &

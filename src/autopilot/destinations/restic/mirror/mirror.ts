@@ -126,7 +126,8 @@ export class Mirror {
     return safeTry(async function* () {
       const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
       const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // tar warns about a file that was deleted. Database copies are never deleted during a backup.
+      // A missing file is acceptable only if tar has warned that it was deleted. Database copies are never deleted
+      // during a backup.
       if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
         return fail('check-failed', 'the archive is incomplete: tar did not send all files')
       return ok<[Fetched, readonly string[]]>([fetched, warnings])

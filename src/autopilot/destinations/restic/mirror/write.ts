@@ -88,7 +88,7 @@ function chooseParent(
 ): Async<SnapshotRecord | undefined> {
   return safeTry(async function* () {
     const tree = yield* mirror.open()
-    // A checkpoint has no signature. Its tree ID proves that this machine wrote its contents.
+    // An unfinished checkpoint snapshot has no signature, but its tree ID proves that this machine wrote its contents.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
     if (known !== undefined) return ok(known)
     if (previous === undefined || contentsOf(previous, service).format !== INDEXED) return ok(undefined)
@@ -190,7 +190,7 @@ function snapshotMirror({mirror, writing}: Transfer, {expected, isLast, parent}:
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
     const outcome = yield* backUp(writing, args, {...WALKING, cwd: mirror.root})
-    // restic reads a file again if the parent has lost its data, and then reports an incomplete backup.
+    // If the parent snapshot has lost the data of a file, restic reads the file again and reports an incomplete backup.
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
     const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])

@@ -31,7 +31,8 @@ export class CheckCache {
     try {
       for (const file of fs.readdirSync(cache, {recursive: true, encoding: 'utf8'})) {
         const [, kind, id] = /\/(data|index|snapshots)\/[\da-f]{2}\/([\da-f]{64})$/.exec(file) ?? []
-        // One damaged index blocks every restore on another machine, so indexes and snapshots are read with every slice.
+        // Download indexes and snapshots again for every check, because one damaged index blocks every restore on
+        // another machine.
         if (id !== undefined && (kind !== 'data' || isSelected(selection, id)))
           fs.rmSync(path.join(cache, file), {force: true})
       }

@@ -3,14 +3,14 @@ import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
 
 /** The most slices that a repository can have, because restic assigns a pack to a slice by the first byte of its ID. */
 const MAX_SLICES = 256
-/** Above this count, slices differ too much in size unless the count divides 256. */
+/** Above this number of slices, use only divisors of 256. Other numbers would give slices of very different sizes. */
 const MAX_UNEVEN_SLICES = 32
 /** If the budget changes by more than this factor, a new cycle begins without waiting for the end of the current one. */
 const RESTART_FACTOR = 2
 /** Absorbs rounding errors, so that 28 times 1/28 is a complete cycle. */
 const EPSILON = 1e-9
 
-/** One of `count` parts of a repository, counted from 0. */
+/** One of the `count` slices into which a repository is divided for verification, numbered from 0. */
 export interface Slice {
   readonly index: number
   readonly count: number
@@ -45,7 +45,7 @@ export function isSelected(selection: Selection, id: string): boolean {
 export function credited(rotation: Rotation | undefined, share: number, today: number): Rotation {
   const wanted = sliceCount(share)
   const {count, credit, day, index} = rotation ?? {day: today - 1, index: today % wanted, count: wanted, credit: 0}
-  // A clock that was set back must not suspend the reads.
+  // Keep verifying even if the clock was set back.
   const days = today < day ? 1 : Math.min(today - day, MAX_CATCH_UP_DAYS)
   const restarts = index === 0 || wanted > count * RESTART_FACTOR || count > wanted * RESTART_FACTOR
   const position = restarts ? {index: 0, count: wanted} : {index, count}

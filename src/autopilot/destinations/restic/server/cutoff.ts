@@ -50,7 +50,8 @@ export function signsAt(autopilot: Autopilot, destination: DestinationSettings):
     const arrivals = repository.folder && (yield* snapshotArrivals(repository.folder.path))
     const backups = (yield* repository.recentSnapshots())
       .filter((snapshot) => hasTags(snapshot, COMPLETE) && (key === undefined || trustOf(snapshot, key) === 'signed'))
-      // Without arrival times, only a flood with similar dates and dates in the future are visible.
+      // A remote repository has no arrival times, so the only visible signs of forgery are a flood of similar dates,
+      // and dates in the future.
       .map((snapshot) => ({
         ...snapshot,
         arrivedAt: arrivals?.get(snapshot.id) ?? Math.min(Date.parse(snapshot.time), now),

@@ -10,7 +10,7 @@ const NEEDED = ['snapshots', 'keys', 'index'] as const
 export interface Quarantine {
   /** The files that arrived after the cutoff time. */
   readonly late: readonly Arrival[]
-  /** The snapshots that stay, in the order of their arrival. */
+  /** The snapshots that remain after the quarantine, in order of arrival. */
   readonly snapshots: readonly Arrival[]
   readonly fingerprint: string
 }

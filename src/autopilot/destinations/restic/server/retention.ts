@@ -18,11 +18,12 @@ export interface ArrivalRules {
 }
 
 /**
- * Returns the snapshots that expire. Their dates play no part.
+ * Returns the expired snapshots, based on when they arrived and not on their own dates.
  *
- * The rules name restore points: midnights (UTC) at the start of recent days, weeks and months. For each point, every service keeps
- * all snapshots of the last day before it on which any arrived. That choice depends only on earlier arrivals, so no later upload can
- * displace a snapshot. The points count back from the last arrival, so history does not erode when the backups stop.
+ * The rules define restore points: midnights (UTC) at the start of recent days, weeks and months. For each point, every
+ * service keeps all snapshots of the last day before it on which any arrived. That choice depends only on earlier
+ * arrivals, so no later upload can displace a snapshot. The points count back from the last arrival, so the history is
+ * kept when the backups stop.
  *
  * Snapshots of other programs are never returned.
  * @param now ms since 1970

@@ -11,8 +11,8 @@ const FLOOD_FACTOR = 5
 const ARRIVAL_ORDER_TOLERANCE_MS = 3_600_000
 
 /**
- * Describes what suggests forged snapshots: a flood, or dates that disagree with the arrival. A careful intruder leaves no such
- * signs, so nothing may rely on their absence.
+ * Returns the signs of forged snapshots: a flood of snapshots, or dates that do not match their arrival times. A
+ * careful intruder leaves no such signs, so nothing may rely on their absence.
  * @param notAfter dates up to this time (ms since 1970) never count as being in the future
  */
 export function forgerySigns(snapshots: readonly ArrivedSnapshot[], notAfter = 0): string[] {

@@ -5,7 +5,7 @@ import type {Target} from '../settings/target.js'
 type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 
 /** Time that a scheduled backup may take before it counts as missed. */
-const GRACE_SECONDS = 6 * 3600
+export const GRACE_SECONDS = 6 * 3600
 /**
  * How far back to search for the last two due times of a schedule, in hours. Short spans are tried first, because
  * computing each due time is slow.

@@ -90,6 +90,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     },
     rollback: {
       label: 'Roll back',
+      isDestructive: true,
       fits: isUpdated,
       ...run('rollback', ['rollback'], async (service, autopilot) => {
         const updater = await autopilot.part(Updaters).of(service)
@@ -103,9 +104,9 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       }),
     },
     restore: {label: 'Restore a copy', ...restore(false)},
-    'restore-in-place': {label: 'Restore in place', ...restore(true)},
+    'restore-in-place': {label: 'Restore in place', isDestructive: true, ...restore(true)},
     start: {label: 'Start', ...power('start')},
-    stop: {label: 'Stop', ...power('stop')},
+    stop: {label: 'Stop', isDestructive: true, ...power('stop')},
     acknowledge: acknowledgeAction(installed, command),
     mute: {
       label: 'Mute',
@@ -121,6 +122,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           text:
             value === 'off' ? `would report problems of ${name} again` : `would report nothing about ${name} ${words}`,
           command: command('mute', name, ...flags),
+          label: value === 'off' ? 'Unmute' : 'Mute',
           fields: [{name: 'for', label: 'How long', value, options: MUTES}],
           begin() {
             if (value === 'off') state.messages.unmute(name)

@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result} from 'neverthrow'
-import {asTime} from '../../cli/output/human.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreCapabilities, RestoreTarget} from '../catalog/restorer.js'
 import {doubtsAbout, type Backup} from '../catalog/selection.js'
+import {PageClock} from '../dashboard/data/page-clock.js'
 import type {ActionPlan, Field} from '../dashboard/site.js'
 import {chooseBackup, knownBackups} from '../jobs/backups.js'
 import {RestoreRuns, type RestoreOrder} from '../jobs/restore.js'
@@ -67,14 +67,15 @@ export function planRestore(
 
 /** The field always names a backup, because a newer one may be made before the user confirms. */
 function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Field {
-  const others = knownBackups(autopilot, primaryTarget(autopilot.settings, service)).filter(({id}) => id !== chosen.id)
-  const options = [chosen, ...others]
+  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+  const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
+  const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)
-    .map(({id, state, time}) => {
-      const date = asTime(new Date(time).toISOString())
-      return [id, state === 'verified' ? date : `${date}, ${state}`] as const
+    .map(({heldBy, id, state, time}) => {
+      const words = [clock.dateAndAge(time), heldBy !== undefined && 'held', state !== 'verified' && state]
+      return [id, words.filter(Boolean).join(', ')] as const
     })
-  return {name: 'backup', label: 'Backup of', value: chosen.id, options}
+  return {name: 'backup', label: 'Backup', value: chosen.id, options}
 }
 
 function targetOf(form: Form, {asNewGuest}: RestoreCapabilities, defaultName: string, home: string): TargetChoice {

@@ -7,29 +7,20 @@ import type {Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {ServiceSettings} from '../settings/settings.js'
-import {ActionPage, pathOf} from './pages/action.js'
+import {servicePath} from './components/links.js'
+import type {PageClock} from './data/page-clock.js'
+import {ActionPage} from './pages/action.js'
 import {formOf} from './request.js'
 import type {Action, ActionPlan, Site} from './site.js'
 
-type Answer = Response | Promise<Response>
-export type Show = (c: Context, page: JSX.Element, status?: ContentfulStatusCode) => Answer
+type Reply = Response | Promise<Response>
 
+/** The helpers that all routes use to render a page. */
 export interface Pages {
-  readonly site: Pick<Site, 'access' | 'actions'>
-  readonly show: Show
-  readonly problem: (c: Context, failed: Failure) => Answer
-}
-
-/** Returns the names and labels of what can be done with a service. */
-export function actionsFor(
-  {settings: {services}}: Autopilot,
-  {actions}: Pages['site'],
-  name: string,
-): readonly (readonly [string, string])[] {
-  const service = services.find((candidate) => candidate.name === name)
-  return Object.entries(actions).flatMap(([action, {fits, label}]) =>
-    service !== undefined && fits(service) ? [[action, label]] : [],
-  )
+  readonly site: Site
+  readonly clock: () => PageClock
+  readonly show: (c: Context, page: JSX.Element, status?: ContentfulStatusCode) => Reply
+  readonly showError: (c: Context, failed: Failure) => Reply
 }
 
 /** The plan of an action for the selected values. */
@@ -49,7 +40,9 @@ const CHANGED_PLAN =
  * Adds a page for each action: GET shows its plan, and POST starts it. The form sends the digest of the plan that it showed. If
  * the submitted values now lead to a different plan, nothing is started, and that plan is shown with status 409.
  */
-export function addActions(app: Hono, autopilot: Autopilot, {problem, show, site: {access, actions}}: Pages): void {
+export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void {
+  const {show, showError, site} = pages
+  const {access, actions} = site
   /** The page that each recently confirmed form led to. A second click goes there too, although the run has changed the plan. */
   const started = new Map<string, string>()
 
@@ -67,16 +60,16 @@ export function addActions(app: Hono, autopilot: Autopilot, {problem, show, site
     }))
   }
 
-  const showPlan = (c: Context, found: Planned, refusal?: string): Answer => {
+  const showPlan = (c: Context, found: Planned, refusal?: string): Reply => {
     const service = c.req.param('name') ?? ''
-    const page = <ActionPage {...found} path={actionPath(c)} refusal={refusal} service={service} />
+    const page = <ActionPage {...found} name={c.req.param('action') ?? ''} refusal={refusal} service={service} />
     return show(c, page, refusal === undefined ? 200 : 409)
   }
 
   app.get('/services/:name/do/:action', async (c) =>
     (await planned(c, c.req.query())).match(
       (found) => showPlan(c, found),
-      (failed) => problem(c, failed),
+      (failed) => showError(c, failed),
     ),
   )
 
@@ -88,20 +81,20 @@ export function addActions(app: Hono, autopilot: Autopilot, {problem, show, site
     const submission = JSON.stringify([actionPath(c), form])
     const earlier = started.get(submission)
     if (earlier !== undefined) return c.redirect(earlier, 303)
-    if (found.isErr()) return problem(c, found.error)
+    if (found.isErr()) return showError(c, found.error)
     const {plan} = found.value
     if (digest !== found.value.digest) return showPlan(c, found.value, CHANGED_PLAN)
     if (plan.answer !== undefined && answer?.trim() !== plan.answer) return showPlan(c, found.value, WRONG_NAME)
     const run = plan.begin()
-    if (run.isErr()) return problem(c, run.error)
-    const next = run.value === undefined ? pathOf(c.req.param('name')) : `/runs/${run.value}`
+    if (run.isErr()) return showError(c, run.error)
+    const next = run.value === undefined ? servicePath(c.req.param('name')) : `/runs/${run.value}`
     if (formId !== undefined) started.set(submission, next)
     for (const old of [...started.keys()].slice(0, -MAX_REMEMBERED)) started.delete(old)
     return c.redirect(next, 303)
   })
 }
 
-const actionPath = (c: Context): string => pathOf(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
+const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
 
 /** Covers the plan and the service that it acts on. The hash is keyed, because the settings of a service can contain secrets. */
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {

@@ -13,14 +13,9 @@ import {chooseBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
-import type {PageClock} from './components/indicators.js'
 
 /** Adds the pages with the files of a backup, and their downloads. */
-export function addFiles(
-  app: Hono,
-  autopilot: Autopilot,
-  {clock, problem, show}: Omit<Pages, 'site'> & {readonly clock: () => PageClock},
-): void {
+export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
   const browser = new FolderBrowser()
   const chosen = (
     c: Context,
@@ -38,12 +33,12 @@ export function addFiles(
   app.get('/services/:name/files', async (c) => {
     const fresh = autopilot.anew()
     const found = await chosen(c, fresh)
-    if (found.isErr()) return problem(c, found.error)
+    if (found.isErr()) return showError(c, found.error)
     const {backup, service} = found.value
     const opened = await browser.open(fresh, service, backup, c.req.query('path'))
     return opened.match(
       (folder) => show(c, <FilesPage service={service.name} backup={backup} folder={folder} clock={clock()} />),
-      (failed) => problem(c, failed),
+      (failed) => showError(c, failed),
     )
   })
 
@@ -61,7 +56,7 @@ export function addFiles(
         if (sizeBytes !== undefined) c.header('Content-Length', String(sizeBytes))
         return c.body(Readable.toWeb(content) as ReadableStream)
       },
-      (failed) => problem(c, failed),
+      (failed) => showError(c, failed),
     )
   })
 }

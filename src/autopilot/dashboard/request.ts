@@ -1,6 +1,8 @@
 import type {Context, MiddlewareHandler} from 'hono'
 import {bodyLimit} from 'hono/body-limit'
 
+import type {Range} from './data/facts.js'
+
 const MAX_BYTES = 64 * 1024
 
 /**
@@ -27,4 +29,9 @@ export function receive(): MiddlewareHandler {
 export async function formOf(c: Context): Promise<Readonly<Record<string, string>>> {
   const fields = Object.entries(await c.req.parseBody().catch(() => ({})))
   return Object.fromEntries(fields.filter((field): field is [string, string] => typeof field[1] === 'string'))
+}
+
+/** Returns the time range that a request selects for the health charts. */
+export function rangeOf(c: Context): Range {
+  return c.req.query('range') === '90d' ? '90d' : '48h'
 }

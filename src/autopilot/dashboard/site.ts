@@ -29,6 +29,8 @@ export interface Access {
 export interface Action {
   /** Text of the button: `Back up`. */
   readonly label: string
+  /** True if the action replaces data or interrupts the service. Its buttons are red. */
+  readonly isDestructive?: boolean
   fits(service: ServiceSettings): boolean
   /** @param chosen the values of its fields; those that are missing have defaults */
   plan(service: ServiceSettings, chosen: Readonly<Record<string, string>>): Promise<Result<ActionPlan, Failure>>
@@ -37,6 +39,8 @@ export interface Action {
 export interface ActionPlan {
   /** What it will do, as the command says it. A confirmation is refused if this text or `command` has changed. */
   readonly text: string
+  /** Overrides the action's label on the confirmation button. */
+  readonly label?: string
   readonly warnings?: readonly string[]
   /** The command that does the same. */
   readonly command: string

@@ -39,13 +39,15 @@ export class Survival {
     return this.#after(services, lost, await readClusterMap(this.autopilot))
   }
 
-  /** Returns the results for the disasters that every installation can have. They are `unknown` if the cluster is unreachable. */
+  /** Returns the result for each location that can be lost. The results are `unknown` if the cluster is unreachable. */
   async scenarios(services: readonly ServiceSettings[]): Promise<Scenario[]> {
     const cluster = await readClusterMap(this.autopilot)
     const unknown = ({message}: Failure): Survivor[] =>
       services.map(({name}) => ({service: name, state: 'unknown', problem: message}))
+    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
+    const known = knownNames(services.map((service) => this.#placement(service, locations, [])))
     return Promise.all(
-      [HERE, HOME, COMPROMISED].map(async (lost) => {
+      [...new Set([HERE, HOME, COMPROMISED, ...known])].map(async (lost) => {
         const result = await this.#after(services, lost, cluster)
         return {lost, survivors: result.isOk() ? result.value : unknown(result.error)}
       }),

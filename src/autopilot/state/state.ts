@@ -66,6 +66,14 @@ export interface ServiceStep extends Step {
   readonly kind: RunKind
 }
 
+/** A finished attempt to back up a service. */
+export interface BackupAttempt {
+  readonly service: string
+  /** When the attempt started, in ms since 1970. */
+  readonly time: number
+  readonly isOk: boolean
+}
+
 /**
  * The autopilot's persistent state. A step is recorded before it starts, and its result is recorded together with its
  * notifications.
@@ -154,6 +162,18 @@ export class AutopilotState {
 
   steps(run: string): Step[] {
     return this.database.all('select * from steps where run = ? order by rowid', run).map((row) => stepOf(row))
+  }
+
+  /** Returns the finished backup attempts of all services since a time, in ms since 1970. */
+  backupAttempts(since: number): readonly BackupAttempt[] {
+    const sql = `select service, steps.started_at, outcome from runs cross join steps on run = id
+      where kind = 'backup' and runs.started_at >= ? and state = 'done' and steps.started_at is not null`
+    const attemptOf = (row: Row): BackupAttempt => ({
+      service: String(row['service']),
+      time: Number(row['started_at']),
+      isOk: row['outcome'] === 'ok',
+    })
+    return this.database.cached(['runs', 'steps'], attemptOf, sql, since)
   }
 
   step(run: string, service: string): Step | undefined {

@@ -31,6 +31,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /metrics': 'metrics',
 
   'GET /': 'view',
+  'GET /alerts': 'view',
   'GET /api/v1/estimate': 'view',
   'GET /api/v1/events': 'view',
   'GET /api/v1/runs': 'view',
@@ -41,6 +42,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /assets/icon.svg': 'view',
   'GET /assets/script.js': 'view',
   'GET /assets/style.css': 'view',
+  'GET /backups': 'view',
   'GET /configuration': 'view',
   'GET /messages': 'view',
   'GET /runs': 'view',

@@ -15,15 +15,17 @@ const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 function keepFresh(): void {
   const charts = new Charts()
   let timer: number | undefined
+  let latestRequest = 0
   const renew = async (): Promise<void> => {
     timer = undefined
+    const request = ++latestRequest
     const answer = await fetch(location.href).catch(() => undefined)
     // After the session has ended, the page must not keep showing an old status.
     if (answer?.status === 401) location.reload()
     if (answer?.ok !== true) return
     const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html')
     const [now, next] = [document.querySelector('main'), fresh.querySelector('main')]
-    if (now === null || next === null) return
+    if (now === null || next === null || request !== latestRequest) return
     patch(now, next)
     await charts.show()
   }
@@ -38,6 +40,13 @@ function keepFresh(): void {
   // The server closes the stream when the session ends.
   events.addEventListener('error', renewSoon)
   document.addEventListener('visibilitychange', renewSoon)
+  document.addEventListener('input', ({target}) => {
+    const form = target instanceof Element ? target.closest<HTMLFormElement>('form.filter') : null
+    if (form === null) return
+    const values = [...new FormData(form)].map(([name, value]) => [name, String(value)])
+    history.replaceState(null, '', `?${new URLSearchParams(values)}`)
+    renewSoon()
+  })
   const renewLater = (): void => {
     const pause = document.querySelector('[data-busy]') === null ? MINUTE_MS : PROGRESS_MS
     setTimeout(() => {

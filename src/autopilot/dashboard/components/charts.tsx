@@ -1,7 +1,8 @@
 import type {CheckedHour} from '../../state/health-records.js'
 import type {ServiceHistory} from '../data/facts.js'
 import {formatDuration} from '../../../domain/time/duration.js'
-import {percent, type PageClock} from './indicators.js'
+import type {PageClock} from '../data/page-clock.js'
+import {percent} from './indicators.js'
 
 const HOUR_MS = 3_600_000
 /** Height of a successful hour, of 100. Outages are higher, so that they can be recognised without colours. */
@@ -135,12 +136,12 @@ interface Point {
   readonly y: number
 }
 
-/** Returns an SVG path through the points. The line is interrupted where two points are more than `most` apart. */
-export function line(points: readonly Point[], most = Number.POSITIVE_INFINITY): string {
+/** Returns an SVG path through the points. The line is interrupted where two points are more than `maxGap` apart. */
+export function linePath(points: readonly Point[], maxGap = Number.POSITIVE_INFINITY): string {
   return points
     .map(({x, y}, at) => {
       const before = points[at - 1]
-      const isStart = before === undefined || x - before.x > most
+      const isStart = before === undefined || x - before.x > maxGap
       return `${isStart ? 'M' : 'L'}${x.toFixed(1)} ${y.toFixed(1)}`
     })
     .join('')

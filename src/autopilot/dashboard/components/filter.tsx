@@ -1,43 +1,47 @@
 import {needsAttention} from '../../catalog/status.js'
-import type {ServiceRow} from '../data/facts.js'
+import type {ServiceView} from '../data/service-views.js'
+import {healthLabel} from './service-states.js'
 
-/** What a visitor wants to see of many services. */
+/** The values of the search form on the overview. */
 export interface Filter {
-  /** Part of a name, type or state. */
+  /** Text to find in the name, type, node or health of a service. */
   readonly text: string
-  /** `attention`, a type of services, or empty for all. */
+  /** `attention`, a service type, or empty for all services. */
   readonly show: string
+  readonly isGrouped: boolean
 }
 
-export function chosenBy({show, text}: Filter, services: readonly ServiceRow[]): readonly ServiceRow[] {
+export function filterServices({show, text}: Filter, services: readonly ServiceView[]): readonly ServiceView[] {
   const wanted = text.trim().toLowerCase()
-  return services.filter((row) => {
-    const isShown = show === '' || (show === 'attention' ? needsAttention(row) : row.type === show)
-    return isShown && [row.name, row.type, row.health ?? ''].some((word) => word.toLowerCase().includes(wanted))
+  return services.filter((service) => {
+    const {mutedUntil, name, node = '', type} = service
+    const isShown = show === '' || (show === 'attention' ? needsAttention(service) : type === show)
+    const words = [name, type, node, healthLabel(service), mutedUntil === undefined ? '' : 'muted']
+    return isShown && words.some((word) => word.toLowerCase().includes(wanted))
   })
 }
 
-export function FilterForm({filter, services}: {readonly filter: Filter; readonly services: readonly ServiceRow[]}) {
+export function FilterForm({filter, services}: {readonly filter: Filter; readonly services: readonly ServiceView[]}) {
   const types = [...new Set(services.map(({type}) => type))].sort()
-  const options = [['', 'all'], ['attention', 'what needs attention'], ...types.map((type) => [type, type])]
+  const options = [['', 'All'], ['attention', 'Problems'], ...types.map((type) => [type, type])]
   return (
-    <form class="choices" role="search">
+    <form class="filter" role="search">
+      <input type="search" name="q" value={filter.text} placeholder="Search" aria-label="Name, type, node or health" />
+      <select name="show" aria-label="Show">
+        {options.map(([value, text]) => (
+          <option value={value} selected={value === filter.show}>
+            {text}
+          </option>
+        ))}
+      </select>
       <label>
-        Name, type or state
-        <input type="search" name="q" value={filter.text} />
+        <input type="checkbox" name="group" value="node" checked={filter.isGrouped} /> By node
       </label>
-      <label>
-        Show
-        <select name="show">
-          {options.map(([value, text]) => (
-            <option value={value} selected={value === filter.show}>
-              {text}
-            </option>
-          ))}
-        </select>
-      </label>
-      <button type="submit" class="quiet">
-        Search
+      <button type="submit" class="secondary" aria-label="Search">
+        <svg viewBox="0 0 16 16" aria-hidden="true">
+          <circle cx="7" cy="7" r="4.75" />
+          <path d="m10.5 10.5 4 4" />
+        </svg>
       </button>
     </form>
   )

@@ -1,64 +1,120 @@
-import {useContext} from 'hono/jsx'
 import {canAcknowledge} from '../../catalog/findings.js'
 import type {FindingStatus} from '../../catalog/status.js'
 import {leftOutText} from '../../settings/component.js'
-import type {ServiceDetails} from '../data/facts.js'
-import {pathOf} from '../pages/action.js'
-import {FormKey} from './form.js'
-import {Ago, State, type PageClock} from './indicators.js'
+import type {ServiceRow} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
+import type {ServiceView} from '../data/service-views.js'
+import {canAct} from './form.js'
+import {Ago, State, TextWithCommands} from './indicators.js'
+import {actionUrl, filesUrl, servicePath} from './links.js'
+
+const MAX_EXPANDED = 3
+
+export interface OpenFinding {
+  readonly finding: FindingStatus
+  /** The first service that the finding concerns. */
+  readonly service: ServiceView
+  /** True if the finding concerns several services. */
+  readonly isShared: boolean
+}
+
+/** Returns the open findings of these services, problems first. A finding that concerns several services appears once. */
+export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
+  const byId = new Map<string, OpenFinding>()
+  for (const service of services) {
+    for (const finding of service.findings ?? []) {
+      const earlier = byId.get(finding.id)
+      byId.set(finding.id, {finding, service: earlier?.service ?? service, isShared: earlier !== undefined})
+    }
+  }
+
+  const rank = ({finding, service}: OpenFinding): number =>
+    2 * Number(finding.severity === 'problem') + Number(service.held.has(finding.id))
+  return [...byId.values()].sort((a, b) => rank(b) - rank(a))
+}
 
 interface FindingsProps {
-  readonly service: ServiceDetails
+  readonly findings: readonly OpenFinding[]
+  /** On the overview, each finding names its service, and a long list is collapsed. */
+  readonly isOverview?: boolean
+  /** True if the files in a held backup can be browsed. */
+  readonly hasFiles?: boolean
   readonly clock: PageClock
 }
 
-/** Lists the open findings of a service with their next steps, problems first. */
-export function Findings({clock, service}: FindingsProps) {
-  const {findings = []} = service
+/** Lists findings with their next step, their held backup and their buttons. */
+export function Findings(props: FindingsProps) {
+  const {findings, isOverview} = props
   if (findings.length === 0) return <></>
-  const sorted = findings.toSorted((a, b) => Number(b.severity === 'problem') - Number(a.severity === 'problem'))
+  const firstHeld = findings.find(({finding, service}) => service.held.has(finding.id))
+  const items = findings.map((open) => <FindingItem {...props} {...open} isPrimary={open === firstHeld} />)
+  const collapsed = isOverview ? items.splice(MAX_EXPANDED) : []
   return (
-    <section aria-labelledby="findings">
-      <h2 id="findings">Findings</h2>
-      <ul class="findings">
-        {sorted.map((finding) => (
-          <FindingItem finding={finding} service={service} clock={clock} />
-        ))}
+    <>
+      <ul class="issues findings" aria-label="Findings">
+        {items}
       </ul>
-    </section>
+      {collapsed.length > 0 && (
+        <details>
+          <summary>Show {collapsed.length} more</summary>
+          <ul class="issues findings">{collapsed}</ul>
+        </details>
+      )}
+    </>
   )
 }
 
-function FindingItem({clock, finding, service}: FindingsProps & {readonly finding: FindingStatus}) {
-  const {heldRuns, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
-  const isReadOnly = useContext(FormKey) === undefined
-  const allHeld = service.backups.filter(({heldBy, state}) => heldBy?.includes(id) === true && state !== 'damaged')
-  // The next step of a finding names its first hold.
-  const held = allHeld.find(({run}) => run === heldRuns?.[0]) ?? allHeld[0]
-  const link = (action: string, query: Record<string, string>): string =>
-    `${pathOf(service.name, 'do', action)}?${new URLSearchParams(query).toString()}`
+function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: boolean}) {
+  const {clock, finding, hasFiles, isOverview, isPrimary, isShared, service} = props
+  const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
+  const held = service.held.get(id)
+  const tone = severity === 'problem' ? 'bad' : 'warn'
+  // The second step is the `ack` command, which the Acknowledge button replaces.
+  const steps = canAct() ? nextSteps.slice(0, 1) : nextSteps
+  const subject = isShared ? destination : service.name
   return (
-    <li id={`finding-${id}`}>
-      <State tone={severity === 'problem' ? 'bad' : 'warn'}>{message}</State>
-      <p class="problem">
-        {severity} {id} · opened <Ago at={openedAt} clock={clock} />
-        {holdExpiresAt !== undefined && ` · hold expires ${clock.at(Date.parse(holdExpiresAt))}`}
-      </p>
-      {nextSteps.map((step) => (
-        <p class="problem">{step}</p>
-      ))}
-      {!isReadOnly && (
-        <p class="actions">
-          {held !== undefined && <a href={link('restore', {backup: held.id})}>Restore the held backup</a>}
-          {canAcknowledge(finding) && <a href={link('acknowledge', {finding: id})}>Acknowledge</a>}
+    <li id={`finding-${id}`} class={tone}>
+      <State tone={tone}>
+        {isOverview && subject !== undefined && (
+          <>
+            <a href={`${servicePath(service.name)}#finding-${id}`}>{subject}</a>:{' '}
+          </>
+        )}
+        {message}
+      </State>
+      {held !== undefined && (
+        <p class="detail">
+          The backup from <b>{clock.dateAndAge(held.time)}</b> has the earlier data. It is held until{' '}
+          {holdExpiresAt === undefined ? 'you acknowledge this finding' : clock.text(Date.parse(holdExpiresAt))}.
         </p>
       )}
+      {steps.map((step) => (
+        <p class="detail">
+          <TextWithCommands text={step} />
+        </p>
+      ))}
+      <p class="actions">
+        {canAct() && held !== undefined && (
+          <>
+            <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'restore', {backup: held.id})}>
+              Restore the held backup
+            </a>
+            {hasFiles && <a href={filesUrl(service.name, held.id)}>Browse its files</a>}
+          </>
+        )}
+        {canAct() && canAcknowledge(finding) && (
+          <a href={actionUrl(service.name, 'acknowledge', {finding: id})}>Acknowledge</a>
+        )}
+        <small>
+          {severity} {id} · opened <Ago at={openedAt} clock={clock} />
+        </small>
+      </p>
     </li>
   )
 }
 
-/** Shows the excluded components and the warnings of the newest backup. They stay after their finding is acknowledged. */
-export function BackupGaps({service: {leftOut = [], warnings = []}}: Pick<FindingsProps, 'service'>) {
+/** Shows the excluded components and the warnings of the newest backup, even after their finding is acknowledged. */
+export function BackupGaps({service: {leftOut = [], warnings = []}}: {readonly service: ServiceRow}) {
   const lines = [...leftOut.map((component) => leftOutText(component)), ...warnings.map((text) => `Warning: ${text}`)]
   if (lines.length === 0) return <></>
   return (
@@ -69,24 +125,5 @@ export function BackupGaps({service: {leftOut = [], warnings = []}}: Pick<Findin
         </li>
       ))}
     </ul>
-  )
-}
-
-/** Explains why the retention policy cannot delete a backup. */
-export function Holds({heldBy = []}: {readonly heldBy?: readonly string[] | undefined}) {
-  return (
-    <>
-      {heldBy.map((id) => (
-        <small class="hold">
-          {id === 'baseline' ? (
-            'held as a baseline'
-          ) : (
-            <>
-              held by <a href={`#finding-${id}`}>{id}</a>
-            </>
-          )}
-        </small>
-      ))}
-    </>
   )
 }

@@ -1,17 +1,20 @@
 import {createContext, useContext, type Child} from 'hono/jsx'
 
-/** The key that all forms send; undefined if the dashboard only shows. */
+/** The CSRF token that every form submits. Undefined if the user has read-only access. */
 export const FormKey = createContext<string | undefined>(undefined)
+
+/** True if the user may start actions. Call this only while a component is rendering. */
+export const canAct = (): boolean => useContext(FormKey) !== undefined
 
 interface FormProps {
   readonly action: string
   readonly class?: string
-  /** Values that are sent with it. */
+  /** Hidden fields to submit with the form. */
   readonly values?: Readonly<Record<string, string>>
   readonly children?: Child
 }
 
-/** A form that changes something. It is left out where that is not allowed. */
+/** Renders a POST form with the CSRF token. Renders nothing if the user has read-only access. */
 export function Form({action, children, class: name, values = {}}: FormProps) {
   const key = useContext(FormKey)
   if (key === undefined) return <></>
@@ -22,5 +25,13 @@ export function Form({action, children, class: name, values = {}}: FormProps) {
       ))}
       {children}
     </form>
+  )
+}
+
+export function BackUpAllButton() {
+  return (
+    <Form action="/runs">
+      <button type="submit">Back up everything now</button>
+    </Form>
   )
 }

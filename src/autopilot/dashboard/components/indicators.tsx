@@ -1,36 +1,13 @@
 import type {Child} from 'hono/jsx'
-import type {HealthState} from '../../settings/health.js'
-import {DAY_MS, formatDuration} from '../../../domain/time/duration.js'
-import type {ScheduledJob} from '../data/facts.js'
 import type {RunRow, StepRow} from '../../runs/history.js'
+import type {HealthState} from '../../settings/health.js'
+import type {ScheduledJob} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
 
-/** Formats the times of a page. */
-export class PageClock {
-  readonly #format: Intl.DateTimeFormat
+/** The color and icon of a state. Every tone has a different shape, so that no state depends on color alone. */
+export type Tone = 'bad' | 'busy' | 'good' | 'held' | 'idle' | 'stopped' | 'warn'
 
-  constructor(
-    readonly now: number,
-    readonly timeZone: string,
-  ) {
-    this.#format = new Intl.DateTimeFormat('en-GB', {timeZone, dateStyle: 'medium', timeStyle: 'short'})
-  }
-
-  text(time: number): string {
-    return this.#format.format(time)
-  }
-
-  /** `at 03:30` for today and the next 24 hours, otherwise with the date. */
-  at(time: number): string {
-    const [day, hour] = this.text(time).split(', ')
-    const isSoon = time > this.now && time - this.now < DAY_MS
-    return isSoon || this.text(this.now).startsWith(`${day},`) ? `at ${hour}` : `on ${day}, ${hour}`
-  }
-}
-
-/** Rating of a state. Each has its own icon, so that states can be recognised without colours. */
-export type Tone = 'bad' | 'busy' | 'good' | 'idle' | 'warn'
-
-const HEALTH: Readonly<Record<HealthState | 'warning', Tone>> = {
+const HEALTH_TONES: Readonly<Record<HealthState | 'warning', Tone>> = {
   up: 'good',
   down: 'bad',
   failing: 'warn',
@@ -41,31 +18,31 @@ const HEALTH: Readonly<Record<HealthState | 'warning', Tone>> = {
 }
 
 export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =>
-  state === undefined ? 'idle' : HEALTH[state]
+  state === undefined ? 'idle' : HEALTH_TONES[state]
 
-/** Returns the label and the tone for the state of a run. */
+/** Returns the tone and the label for the state of a run. */
 export function runState({active, outcome}: Pick<RunRow, 'outcome'> & {readonly active: boolean}): [Tone, string] {
   if (outcome === 'ok') return ['good', 'done']
   if (outcome === 'failed') return ['bad', 'failed']
   return active ? ['busy', 'running'] : ['warn', 'interrupted']
 }
 
-const STEPS: Readonly<Record<StepRow['outcome'], [Tone, string]>> = {
+const STEP_STATES: Readonly<Record<StepRow['outcome'], [Tone, string]>> = {
   ok: ['good', 'done'],
   failed: ['bad', 'failed'],
   unknown: ['warn', 'unknown'],
-  missed: ['warn', 'to be made up for'],
+  missed: ['warn', 'will be retried'],
   planned: ['idle', 'waiting'],
   started: ['busy', 'running'],
   done: ['idle', 'done'],
 }
 
-export const stepState = ({outcome}: Pick<StepRow, 'outcome'>): [Tone, string] => STEPS[outcome]
+export const stepState = ({outcome}: Pick<StepRow, 'outcome'>): [Tone, string] => STEP_STATES[outcome]
 
-/** Defines the icons, once for each page. */
+/** Defines the SVG symbols that `Icon` refers to. Every page includes the definitions once. */
 export function IconDefinitions() {
   return (
-    <svg class="signs" aria-hidden="true">
+    <svg class="icon-definitions" aria-hidden="true">
       <symbol id="good" viewBox="0 0 16 16">
         <circle cx="8" cy="8" r="7" fill="currentColor" />
         <path d="m4.8 8.3 2.2 2.2 4.2-4.6" class="cut" />
@@ -81,6 +58,12 @@ export function IconDefinitions() {
       <symbol id="idle" viewBox="0 0 16 16">
         <circle cx="8" cy="8" r="6" fill="none" stroke="currentColor" stroke-width="2" stroke-dasharray="2.2 2.51" />
       </symbol>
+      <symbol id="stopped" viewBox="0 0 16 16">
+        <rect x="2.5" y="2.5" width="11" height="11" rx="2" fill="currentColor" />
+      </symbol>
+      <symbol id="held" viewBox="0 0 16 16">
+        <path d="M8 1l7 7-7 7-7-7z" fill="currentColor" />
+      </symbol>
       <symbol id="busy" viewBox="0 0 16 16">
         <circle cx="8" cy="8" r="6" fill="none" stroke="currentColor" stroke-width="2" opacity=".3" />
         <path d="M8 2a6 6 0 0 1 6 6" fill="none" stroke="currentColor" stroke-width="2" stroke-linecap="round" />
@@ -91,23 +74,23 @@ export function IconDefinitions() {
 
 export function Icon({tone}: {readonly tone: Tone}) {
   return (
-    <svg class={`sign ${tone}`} aria-hidden="true">
+    <svg class={`icon ${tone}`} aria-hidden="true">
       <use href={`#${tone}`} />
     </svg>
   )
 }
 
-/** Shows an icon with a label. */
+/** Shows a state as an icon followed by a label. */
 export function State({children, tone}: {readonly tone: Tone; readonly children?: Child}) {
   return (
     <span class={`state ${tone}`}>
       <Icon tone={tone} />
-      {children}
+      <span>{children}</span>
     </span>
   )
 }
 
-/** Stands for what is still being found out. While it is there, the page is renewed every few seconds. */
+/** Shows a placeholder for data that is still loading. The browser refreshes the page every few seconds while one is present. */
 export function Pending({children}: {readonly children?: Child}) {
   return (
     <p class="quiet" data-busy="">
@@ -116,34 +99,41 @@ export function Pending({children}: {readonly children?: Child}) {
   )
 }
 
-/** Shows how long ago something happened, e.g. `3h ago`, with the date as tooltip. */
+/** Shows the age of an event, such as `3h ago`, with the date as a tooltip. */
 export function Ago({at, clock}: {readonly at: number | string; readonly clock: PageClock}) {
   const time = new Date(at).getTime()
-  const [largest] = formatDuration((clock.now - time) / 1000).split(' ')
   return (
     <time datetime={new Date(time).toISOString()} title={clock.text(time)}>
-      {clock.now - time < 1000 ? 'just now' : `${largest} ago`}
+      {clock.ago(time)}
     </time>
   )
 }
 
-/** Says what is done next, and when. */
-export function Next({clock, next}: {readonly next: readonly ScheduledJob[]; readonly clock: PageClock}) {
-  return next.length === 0 ? <></> : <>Next: {next.map(({at, what}) => `${what} ${clock.at(at)}`).join(' · ')}</>
+/** Lists the next scheduled jobs with their times. */
+export function NextJobs({clock, jobs}: {readonly jobs: readonly ScheduledJob[]; readonly clock: PageClock}) {
+  return jobs.length === 0 ? <></> : <>Next: {jobs.map(({at, name}) => `${name} ${clock.at(at)}`).join(' · ')}</>
 }
 
-/** Formats a share, rounded down: 0.99987 -> `99.98%`. Only services without any failure have 100%. */
-export function percent(share: number, digits = 2): string {
+/** Shows a message, and formats the `homelab` command at the end of each line as code. */
+export function TextWithCommands({text}: {readonly text: string}) {
+  const pieces = text.split(/(?<=^|: )(homelab (?:autopilot|config|doctor|proxmox)\b.*)/m)
+  return <>{pieces.map((piece, index) => (index % 2 === 0 ? piece : <code>{piece}</code>))}</>
+}
+
+export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+
+/** Formats a fraction as a percentage: 0.99987 becomes `99.98%`. Rounds down, so that `100%` uptime means no failures at all. */
+export function percent(fraction: number, digits = 2): string {
   const factor = 10 ** digits
-  return `${Math.floor(share * 100 * factor) / factor}%`
+  return `${Math.floor(fraction * 100 * factor) / factor}%`
 }
 
-/** Shows a share as a bar. It is hidden from screen readers, because the text next to it has the same information. */
-export function Meter({share, tone = 'good'}: {readonly share: number; readonly tone?: Tone}) {
+/** Shows a fraction as a bar. The bar is hidden from screen readers, because the adjacent text has the same information. */
+export function Meter({fraction, tone = 'good'}: {readonly fraction: number; readonly tone?: Tone}) {
   return (
     <svg class={`meter ${tone}`} viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true">
       <rect class="track" width="100" height="1" />
-      <rect width={Math.max(0.5, Math.min(100, share * 100)).toFixed(1)} height="1" />
+      <rect width={Math.max(0.5, Math.min(100, fraction * 100)).toFixed(1)} height="1" />
     </svg>
   )
 }

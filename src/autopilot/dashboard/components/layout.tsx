@@ -4,11 +4,11 @@ import type {Child} from 'hono/jsx'
 import {IconDefinitions} from './indicators.js'
 
 const PAGES = [
-  ['/', 'Services'],
+  ['/', 'Overview'],
+  ['/backups', 'Backups'],
+  ['/alerts', 'Alerts'],
   ['/runs', 'Runs'],
-  ['/messages', 'Messages'],
-  ['/storage', 'Storage'],
-  ['/configuration', 'Configuration'],
+  ['/configuration', 'Config'],
 ] as const
 
 export interface PageProps {

@@ -14,7 +14,7 @@ export function TransferList({transfers}: {readonly transfers: readonly Transfer
               <b>{name}</b> {action}
             </span>
             <span class="quiet">{transferText(transfer)}</span>
-            {totalBytes !== undefined && <Meter share={bytes / totalBytes} tone="busy" />}
+            {totalBytes !== undefined && <Meter fraction={bytes / totalBytes} tone="busy" />}
           </li>
         )
       })}

@@ -2,11 +2,11 @@ import type {Autopilot} from '../../autopilot.js'
 import {refreshTargets} from '../../jobs/scrub.js'
 import {primaryTargets} from '../../settings/target.js'
 
-const FRESH_MS = 60_000
-/** Maximum time that a page waits for the storages. Backups that were not seen by then are shown as unknown. */
+const MIN_INTERVAL_MS = 60_000
+/** A request waits at most this long for the scan, and then uses the previously recorded state. */
 const MAX_WAIT_MS = 2000
 
-/** Updates the data about stored backups, at most once a minute, and only when a page is requested. */
+/** Scans the primary destination for API clients and Prometheus, at most once a minute. */
 export class BackupScans {
   #last: {readonly at: number; readonly scan: Promise<void>} | undefined
 
@@ -18,7 +18,7 @@ export class BackupScans {
   async refresh(): Promise<void> {
     const {settings, timing} = this.autopilot
     const now = timing.now()
-    if (this.#last === undefined || now - this.#last.at >= FRESH_MS) {
+    if (this.#last === undefined || now - this.#last.at >= MIN_INTERVAL_MS) {
       const scan = refreshTargets(this.autopilot.anew(), primaryTargets(settings), 0).catch(this.onError)
       this.#last = {at: now, scan}
     }

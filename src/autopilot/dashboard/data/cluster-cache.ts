@@ -1,49 +1,57 @@
 import type {Result} from 'neverthrow'
 
 import type {Failure} from '../../../domain/failure.js'
-import {ClusterWatch, type ClusterFacts} from '../../monitoring/cluster-health.js'
 import type {Autopilot} from '../../autopilot.js'
+import {ClusterWatch, type ClusterFacts} from '../../monitoring/cluster-health.js'
 import {isInCluster} from '../../settings/target.js'
 
-const FRESH_MS = 60_000
-/** Older facts are not shown while new ones are read. */
-const MAX_AGE_MS = 3 * FRESH_MS
-/** Maximum time that a page waits for the cluster. */
+const MIN_INTERVAL_MS = 60_000
+/** While the cluster is being read again, pages show the cached state only if it is younger than this. */
+const MAX_AGE_MS = 3 * MIN_INTERVAL_MS
+/** A page waits at most this long for the cluster, and then shows a placeholder. */
 const MAX_WAIT_MS = 300
 const NO_CLUSTER: ClusterFacts = {quorate: true, nodes: [], guests: [], storages: [], unavailable: []}
 
-/** Caches the state of the cluster. It is read again at most once a minute, and only when a page is requested. */
+/** The cached state of the cluster. Both `facts` and `problem` are absent until the cluster has responded. */
+export interface ClusterSnapshot {
+  readonly facts?: ClusterFacts
+  /** Why the cluster could not be read. */
+  readonly problem?: string
+  /** When the cluster was read, in ms since 1970. */
+  readonly readAt?: number
+}
+
+/** Caches the state of the cluster. A page request reads the cluster again, at most once a minute. */
 export class ClusterCache {
-  #asked: {readonly at: number; readonly answer: Promise<void>} | undefined
-  #facts: ClusterFacts | undefined
-  #problem: string | undefined
+  #request: {readonly at: number; readonly finished: Promise<void>} | undefined
+  #snapshot: ClusterSnapshot = {}
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Returns recent facts, or why the cluster cannot be read. Returns neither if it has not answered within `maxWaitMs`. */
-  async latest(maxWaitMs = MAX_WAIT_MS): Promise<{readonly facts?: ClusterFacts; readonly problem?: string}> {
+  /** Returns the cached state of the cluster. If nothing is cached, waits up to `maxWaitMs` for the cluster. */
+  async latest(maxWaitMs = MAX_WAIT_MS): Promise<ClusterSnapshot> {
     const now = this.autopilot.timing.now()
-    if (this.#asked !== undefined && now - this.#asked.at >= MAX_AGE_MS) this.#facts = undefined
-    if (this.#asked === undefined || now - this.#asked.at >= FRESH_MS)
-      this.#asked = {
-        at: now,
-        answer: Promise.resolve(this.autopilot.part(ClusterWatch).read(0)).then((read) => this.take(read)),
-      }
-    if (this.#facts === undefined && this.#problem === undefined) {
+    if (this.#snapshot.facts !== undefined && now - (this.#request?.at ?? now) >= MAX_AGE_MS) this.#snapshot = {}
+    if (this.#request === undefined || now - this.#request.at >= MIN_INTERVAL_MS) {
+      const read = Promise.resolve(this.autopilot.part(ClusterWatch).read(0))
+      this.#request = {at: now, finished: read.then((result) => this.#store(result, now))}
+    }
+
+    if (this.#snapshot.readAt === undefined) {
       let timer: NodeJS.Timeout | undefined
-      const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, maxWaitMs)))
-      await Promise.race([this.#asked.answer, late])
+      const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, maxWaitMs)))
+      await Promise.race([this.#request.finished, timeout])
       clearTimeout(timer)
     }
 
-    return {...(this.#facts && {facts: this.#facts}), ...(this.#problem !== undefined && {problem: this.#problem})}
+    return this.#snapshot
   }
 
-  private take(read: Result<ClusterFacts, Failure>): void {
+  #store(result: Result<ClusterFacts, Failure>, readAt: number): void {
     const {guests, services} = this.autopilot.settings
     const needsCluster = guests !== undefined || services.some((service) => isInCluster(service))
-    const isUnused = read.isErr() && read.error.kind === 'config-invalid' && !needsCluster
-    this.#facts = isUnused ? NO_CLUSTER : read.unwrapOr(undefined)
-    this.#problem = read.isErr() && !isUnused ? read.error.message : undefined
+    if (result.isOk()) this.#snapshot = {facts: result.value, readAt}
+    else if (result.error.kind === 'config-invalid' && !needsCluster) this.#snapshot = {facts: NO_CLUSTER, readAt}
+    else this.#snapshot = {problem: result.error.message, readAt}
   }
 }

@@ -83,7 +83,7 @@ export interface RunDetails extends RunRow {
 
 /** Something that is done on a schedule. */
 export interface ScheduledJob {
-  readonly what: string
+  readonly name: string
   /** ms since 1970 */
   readonly at: number
 }
@@ -180,27 +180,27 @@ export class Facts {
   }
 
   /** Returns what is done next, the earliest first. */
-  next(): ScheduledJob[] {
+  nextJobs(): ScheduledJob[] {
     const {backup, copies, restoreTests, services, timeZone, updates} = this.autopilot.settings
     const now = this.autopilot.timing.now()
     const hasBackups = services.some((one) => one.backup)
     const jobs = [
-      hasBackups && {what: 'backup', schedule: backup.schedule},
-      hasBackups && restoreTests.schedule !== undefined && {what: 'restore test', schedule: restoreTests.schedule},
+      hasBackups && {name: 'backup', schedule: backup.schedule},
+      hasBackups && restoreTests.schedule !== undefined && {name: 'restore test', schedule: restoreTests.schedule},
       services.some(({update}) => update !== undefined) && {
-        what: updates.mode === 'apply' ? 'update' : 'look for updates',
+        name: updates.mode === 'apply' ? 'update' : 'update check',
         schedule: updates.schedule,
       },
       // Without a schedule, each backup is copied as soon as it is made.
       ...copies.map(({backup: {schedule}, name, schedule: own}) => ({
-        what: `copy to ${name}`,
+        name: `copy to ${name}`,
         schedule: own ?? schedule,
       })),
     ]
     return jobs
       .flatMap((job) => {
         const at = job === false ? undefined : nextScheduled(job.schedule, now / 1000, timeZone)
-        return job === false || at === undefined ? [] : [{what: job.what, at: at * 1000}]
+        return job === false || at === undefined ? [] : [{name: job.name, at: at * 1000}]
       })
       .sort((a, b) => a.at - b.at)
   }

@@ -1,35 +1,30 @@
 import {randomUUID} from 'node:crypto'
-import {useContext} from 'hono/jsx'
-import type {Action, ActionPlan, Field} from '../site.js'
-import {Form, FormKey} from '../components/form.js'
+import {dictionary} from '../../../domain/dictionary.js'
+import {canAct, Form} from '../components/form.js'
+import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
+import {actionUrl, servicePath} from '../components/links.js'
+import type {Action, ActionPlan, Field} from '../site.js'
 
-export const pathOf = (service: string, ...rest: readonly string[]): string =>
-  ['/services', ...[service, ...rest].map((part) => encodeURIComponent(part))].join('/')
-
-/** Links to what can be done with a service. */
-export function Actions({
-  actions,
-  service,
-}: {
-  readonly actions: readonly (readonly [string, string])[]
-  readonly service: string
-}) {
-  if (useContext(FormKey) === undefined) return <></>
-  return (
-    <nav class="actions" aria-label="Actions">
-      {actions.map(([name, label]) => (
-        <a href={pathOf(service, 'do', name)}>{label}</a>
-      ))}
-    </nav>
-  )
-}
+/** The page of each kind of restore explains its effect, and links to the other kind with the same backup selected. */
+const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
+  restore: {
+    effect: 'The backup is restored separately, and the current data stays unchanged.',
+    other: 'restore-in-place',
+    link: 'Restore in place instead',
+  },
+  'restore-in-place': {
+    effect: 'The backup replaces the current data.',
+    other: 'restore',
+    link: 'Restore a copy instead',
+  },
+})
 
 interface ActionProps {
   readonly service: string
-  readonly action: Pick<Action, 'label'>
-  /** Address of this page. */
-  readonly path: string
+  readonly action: Pick<Action, 'isDestructive' | 'label'>
+  /** The last segment of the action's URL. */
+  readonly name: string
   readonly plan: ActionPlan
   /** Identifies the plan, so that the server starts no other. */
   readonly digest: string
@@ -37,17 +32,17 @@ interface ActionProps {
   readonly refusal?: string | undefined
 }
 
-/** Shows the choices, the plan and the confirmation of an action in one form. `client/plan.ts` updates the plan when a choice changes. */
-export function ActionPage({action: {label}, digest, path, plan, refusal, service}: ActionProps) {
+/** Shows the choices, the plan and the confirmation of an action in option form. `client/plan.ts` updates the plan when a choice changes. */
+export function ActionPage({action, digest, name, plan, refusal, service}: ActionProps) {
   const {answer, fields = []} = plan
-  const isReadOnly = useContext(FormKey) === undefined
+  const {isDestructive, label} = action
   return (
     <Page title={`${label}: ${service}`} section="/">
       <h1>
-        {label}: <a href={pathOf(service)}>{service}</a>
+        {label}: <a href={servicePath(service)}>{service}</a>
       </h1>
-      {isReadOnly && <Plan {...plan} />}
-      <Form class="action" action={path} values={{form: randomUUID()}}>
+      {!canAct() && <Plan {...plan} />}
+      <Form class="action" action={actionUrl(service, name)} values={{form: randomUUID()}}>
         {fields.length > 0 && (
           <div class="choices">
             {fields.map((field) => (
@@ -57,6 +52,7 @@ export function ActionPage({action: {label}, digest, path, plan, refusal, servic
         )}
         <div data-plan>
           <input type="hidden" name="digest" value={digest} />
+          <RestoreEffect name={name} plan={plan} service={service} />
           <Plan {...plan} />
           <div class="choices">
             {answer !== undefined && (
@@ -68,24 +64,38 @@ export function ActionPage({action: {label}, digest, path, plan, refusal, servic
               </label>
             )}
             {/* The Enter key presses the first button. */}
-            <button type="submit" data-confirm>
-              {label}
+            <button type="submit" class={isDestructive ? 'danger' : undefined} data-confirm>
+              {plan.label ?? label}
             </button>
             {fields.length > 0 && (
-              <button type="submit" class="quiet" name="preview" formnovalidate>
+              <button type="submit" class="secondary" name="preview" formnovalidate>
                 Show what it does
               </button>
             )}
+            <a class="cancel" href={servicePath(service)}>
+              Cancel
+            </a>
           </div>
           {refusal !== undefined && (
-            <p class="problem" role="alert">
+            <p class="detail" role="alert">
               {refusal}
             </p>
           )}
         </div>
-        <p class="problem" role="alert" data-plan-problem hidden />
+        <p class="detail" role="alert" data-plan-problem hidden />
       </Form>
     </Page>
+  )
+}
+
+function RestoreEffect({name, plan, service}: Pick<ActionProps, 'name' | 'plan' | 'service'>) {
+  const restore = RESTORES[name]
+  const backup = plan.fields?.find((field) => field.name === 'backup')?.value
+  if (restore === undefined || backup === undefined) return <></>
+  return (
+    <p>
+      {restore.effect} <a href={actionUrl(service, restore.other, {backup})}>{restore.link}</a>
+    </p>
   )
 }
 
@@ -94,10 +104,12 @@ function Plan({command, text, warnings = []}: ActionPlan) {
     <div aria-live="polite">
       <pre class="plan">{text}</pre>
       {warnings.map((warning) => (
-        <p class="problem">{warning}</p>
+        <p>
+          <State tone="warn">{warning}</State>
+        </p>
       ))}
       <p class="quiet">
-        The command that does the same: <code>{command}</code>
+        Equivalent command: <code>{command}</code>
       </p>
     </div>
   )
@@ -111,8 +123,8 @@ function Choice({label, name, options, value}: Field) {
         <input name={name} value={value} autocomplete="off" data-choice />
       ) : (
         <select name={name} autocomplete="off" data-choice>
-          {options.map(([one, text]) => (
-            <option value={one} selected={one === value}>
+          {options.map(([option, text]) => (
+            <option value={option} selected={option === value}>
               {text}
             </option>
           ))}

@@ -1,52 +1,74 @@
-import {NO_CHANNEL} from '../../settings/notification.js'
+import {messageOf, NO_CHANNEL} from '../../settings/notification.js'
 import type {StoredNotification} from '../../state/messages.js'
+import {capitalized, State, TextWithCommands} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
-import {State, type PageClock} from '../components/indicators.js'
+import {servicePath} from '../components/links.js'
+import type {PageClock} from '../data/page-clock.js'
 
 interface AlertsProps {
-  /** Names of the channels. */
+  /** Names of the notification channels. */
   readonly channels: readonly string[]
-  readonly waiting: readonly StoredNotification[]
-  readonly sent: readonly StoredNotification[]
+  /** Names of the configured services. */
+  readonly services: ReadonlySet<string>
+  /** Queued and sent notifications, newest first. */
+  readonly notifications: readonly StoredNotification[]
   readonly clock: PageClock
 }
 
-/** Shows what was reported, and what could not be sent yet. */
-export function AlertsPage({channels, clock, sent, waiting}: AlertsProps) {
-  const all = [...waiting.toReversed(), ...sent]
+/** Lists the queued and sent alerts. An alert that went to several channels appears once. */
+export function AlertsPage({channels, clock, notifications, services}: AlertsProps) {
+  const alerts = new Map<string, StoredNotification[]>()
+  for (const notification of notifications) {
+    const key = JSON.stringify([notification.createdAt, notification.event, notification.service, notification.text])
+    alerts.set(key, [...(alerts.get(key) ?? []), notification])
+  }
+
   return (
-    <Page title="Messages" section="/messages">
-      <h1>Messages</h1>
-      {channels.length === 0 && <p class="problem">{NO_CHANNEL[0]?.toUpperCase() + NO_CHANNEL.slice(1)}</p>}
-      {channels.length > 0 && all.length === 0 && (
-        <p class="quiet">
-          No messages yet. To send one now: <code>homelab autopilot notify {channels[0]}</code>
+    <Page title="Alerts" section="/alerts">
+      <h1>Alerts</h1>
+      {channels.length === 0 && (
+        <p class="detail">
+          <TextWithCommands text={capitalized(NO_CHANNEL)} />
         </p>
       )}
-      {all.length > 0 && (
-        <table class="cards">
-          <thead>
-            <tr>
-              <th scope="col">Sent</th>
-              <th scope="col">To</th>
-              <th scope="col">About</th>
-              <th scope="col">Text</th>
-            </tr>
-          </thead>
-          <tbody>
-            {all.map(({channel, sentAt, service, text}) => (
-              <tr>
-                <td data-label="Sent">
-                  {sentAt === undefined ? <State tone="warn">waiting</State> : clock.text(sentAt)}
-                </td>
-                <td data-label="To">{channel}</td>
-                <td data-label="About">{service}</td>
-                <td class="text">{text}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+      {channels.length > 0 && alerts.size === 0 && (
+        <p class="quiet">
+          No alerts yet. To send a test alert, run <code>homelab autopilot notify {channels[0]}</code>
+        </p>
       )}
+      <ul class="alerts">
+        {[...alerts.values()].map((deliveries) => (
+          <Alert deliveries={deliveries} services={services} clock={clock} />
+        ))}
+      </ul>
     </Page>
+  )
+}
+
+interface AlertProps extends Pick<AlertsProps, 'clock' | 'services'> {
+  /** The notifications of one alert, one per channel. */
+  readonly deliveries: readonly StoredNotification[]
+}
+
+function Alert({clock, deliveries, services}: AlertProps) {
+  const first = deliveries[0]!
+  const {problem, text, title} = messageOf(first.id, [first])
+  const channels = deliveries.map(
+    ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,
+  )
+  return (
+    <li>
+      <h2>
+        <State tone={problem && first.phase !== 'ends' ? 'warn' : 'good'}>
+          {services.has(first.service) ? <a href={servicePath(first.service)}>{title}</a> : title}
+        </State>
+      </h2>
+      <p class="body">
+        <TextWithCommands text={text} />
+      </p>
+      <small>
+        {clock.dateAndAge(first.createdAt)} · {channels.join(', ')}
+      </small>
+    </li>
   )
 }

@@ -3,7 +3,7 @@ import {Page} from '../components/layout.js'
 interface ConfigurationProps {
   readonly file: string
   readonly warnings: readonly string[]
-  /** The settings as YAML, with the same keys as in the autopilot file. */
+  /** The settings as YAML, with the same keys as in the config file. */
   readonly text: string
 }
 
@@ -12,17 +12,17 @@ export function ConfigurationPage({file, text, warnings}: ConfigurationProps) {
     <Page title="Configuration" section="/configuration">
       <h1>Configuration</h1>
       <p class="quiet">
-        <code>{file}</code> with all defaults, as this server uses it. Secrets are left out.
+        The settings that the daemon uses: <code>{file}</code> with all defaults filled in. Secrets are hidden.
       </p>
       {warnings.map((warning) => (
-        <p class="problem">{warning}</p>
+        <p class="detail">{warning}</p>
       ))}
       <pre tabindex={0} aria-label="Configuration">
-        {text.split(/^(?=\S)/m).map((part, at) => {
-          const [key = '', ...rest] = part.split(/(?<=:)/)
+        {text.split(/^(?=\S)/m).map((section, index) => {
+          const [key = '', ...rest] = section.split(/(?<=:)/)
           return (
             <>
-              {at > 0 && '\n'}
+              {index > 0 && '\n'}
               <b>{key}</b>
               {rest.join('')}
             </>

@@ -2,9 +2,9 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Folder} from '../../browse/folders.js'
 import type {Backup} from '../../catalog/selection.js'
-import {pathOf} from './action.js'
+import {servicePath} from '../components/links.js'
 import {Page} from '../components/layout.js'
-import type {PageClock} from '../components/indicators.js'
+import type {PageClock} from '../data/page-clock.js'
 
 interface FilesProps {
   readonly service: string
@@ -19,23 +19,23 @@ const inFolder = (folder: string, name: string): string => `${folder === '/' ? '
 
 export function FilesPage({backup: {id, time}, clock, folder: {entries, path: folder}, service}: FilesProps) {
   const link = (page: string, path: string): string =>
-    `${pathOf(service, page)}?${new URLSearchParams({backup: id, path}).toString()}`
-  const parts = folder.split('/').filter((part) => part !== '')
+    `${servicePath(service, page)}?${new URLSearchParams({backup: id, path}).toString()}`
+  const segments = folder.split('/').filter((segment) => segment !== '')
   return (
     <Page title={`Files of ${service}`} section="/">
       <h1>
-        Files of <a href={pathOf(service)}>{service}</a>
+        Files of <a href={servicePath(service)}>{service}</a>
       </h1>
       <p class="quiet" title={id}>
-        As they were on {clock.text(time)}
+        Backup from {clock.dateAndAge(time)}
       </p>
-      <nav class="path" aria-label="Folder">
+      <nav class="breadcrumbs" aria-label="Folder">
         <a href={link('files', '/')}>/</a>
-        {parts.map((part, at) => (
-          <a href={link('files', `/${parts.slice(0, at + 1).join('/')}`)}>{part}</a>
+        {segments.map((segment, index) => (
+          <a href={link('files', `/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
         ))}
       </nav>
-      {entries.length === 0 && <p>Nothing is in this folder.</p>}
+      {entries.length === 0 && <p>This folder is empty.</p>}
       {entries.length > 0 && (
         <table>
           <thead>
@@ -67,7 +67,7 @@ export function FilesPage({backup: {id, time}, clock, folder: {entries, path: fo
       )}
       {entries.length > MAX_SHOWN && (
         <p>
-          And {entries.length - MAX_SHOWN} more. To list all:{' '}
+          {entries.length - MAX_SHOWN} more entries are not shown. To list them all, run{' '}
           <code>
             homelab autopilot backup files {service} --path {shellWord(folder)}
           </code>

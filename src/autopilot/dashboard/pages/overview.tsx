@@ -1,247 +1,136 @@
 import {counted} from '../../../domain/text/lines.js'
+import {backupVerdict, needsAttention} from '../../catalog/status.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
-import {needsAttention} from '../../catalog/status.js'
 import type {TransferStatus} from '../../settings/transfer.js'
-import type {CheckedHour} from '../../state/health-records.js'
-import type {ScheduledJob, ServiceRow} from '../data/facts.js'
-import {pathOf} from './action.js'
-import {Causes, causesOf} from '../components/root-causes.js'
-import {UptimeStrip} from '../components/charts.js'
-import {chosenBy, FilterForm, type Filter} from '../components/filter.js'
-import {Form} from '../components/form.js'
+import {FilterForm, filterServices, type Filter} from '../components/filter.js'
+import {Findings, openFindings} from '../components/findings.js'
+import {BackUpAllButton} from '../components/form.js'
+import {Ago, Icon, NextJobs, type Tone} from '../components/indicators.js'
+import {Infrastructure} from '../components/infrastructure.js'
 import {Page} from '../components/layout.js'
-import {Ago, Next, percent, State, toneOfHealth, type PageClock, type Tone} from '../components/indicators.js'
-import {Infrastructure, type InfrastructureProps} from '../components/infrastructure.js'
+import {RootCauses} from '../components/root-causes.js'
+import {copyVerdict} from '../components/service-states.js'
+import {ServiceTable, type ServiceTableProps} from '../components/service-table.js'
 import {TransferList} from '../components/transfers.js'
+import type {ClusterSnapshot} from '../data/cluster-cache.js'
+import type {ScheduledJob} from '../data/facts.js'
+import {rootCauses, type RootCause} from '../data/root-causes.js'
+import type {ServiceView} from '../data/service-views.js'
 
-const HOUR_MS = 3_600_000
-const STRIP_HOURS = 48
-
-/** From this number of services on, those that are fine share a line. */
-const MANY = 20
-
-export interface OverviewProps {
-  readonly services: readonly ServiceRow[]
-  /** Called only for the services that get a row with a chart. */
-  readonly hoursOf: (service: string) => readonly CheckedHour[]
+interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'offline' | 'services'> {
   readonly infrastructure: readonly HealthRow[]
-  readonly cluster: InfrastructureProps['cluster']
+  readonly cluster: ClusterSnapshot
   readonly next: readonly ScheduledJob[]
   readonly transfers: readonly TransferStatus[]
   readonly filter: Filter
-  readonly clock: PageClock
 }
 
-export function OverviewPage({
-  clock,
-  cluster,
-  filter,
-  hoursOf,
-  next,
-  services,
-  infrastructure,
-  transfers,
-}: OverviewProps) {
-  const checkedAt = services.flatMap((row) => (row.checkedAt === undefined ? [] : [Date.parse(row.checkedAt)]))
-  const shown = chosenBy(filter, services)
-  const causes = causesOf(shown)
-  const explained = new Set(causes.flatMap(({names}) => names))
-  const isFull = (row: ServiceRow): boolean => shown.length <= MANY || (needsAttention(row) && !explained.has(row.name))
+export function OverviewPage(props: OverviewProps) {
+  const {clock, cluster, filter, infrastructure, next, services, transfers} = props
+  const causes = rootCauses(services, infrastructure)
+  const findings = openFindings(services)
+  const shown = filterServices(filter, services)
+  const [tone, title] = headline(services, causes, findings.length)
+  const warnings = infrastructure.filter(({state}) => state === 'warning').length
   return (
-    <Page title="Services" section="/">
-      <h1>{headline(services)}</h1>
+    <Page title="Overview" section="/">
+      <h1 class="headline">
+        <Icon tone={tone} />
+        {title}
+      </h1>
       <p class="lead">
-        {checkedAt.length > 0 && (
+        {services.length === 0 ? (
           <>
-            Last check <Ago at={Math.max(...checkedAt)} clock={clock} />.{' '}
+            To create a config file, run <code>homelab autopilot init</code>. The daemon loads it within a minute.
+          </>
+        ) : (
+          protectionSummary(services)
+        )}
+        {warnings > 0 && (
+          <>
+            {' · '}
+            <a href="#infrastructure">{counted(warnings, 'infrastructure warning')}</a>
           </>
         )}
-        <Next next={next} clock={clock} />
       </p>
-      {services.length === 0 && (
-        <p>
-          To write a first file: <code>homelab autopilot init</code>. It is used within a minute.
-        </p>
+      {/* This wrapper keeps the search form at the same position, so that a refresh does not take its focus away. */}
+      <div>
+        <RootCauses causes={causes} clock={clock} />
+        <Findings findings={findings} isOverview clock={clock} />
+        {services.some(({backup, run}) => backup === 'missing' && run === undefined) && <BackUpAllButton />}
+        <TransferList transfers={transfers} />
+      </div>
+      <FilterForm filter={filter} services={services} />
+      {shown.length > 0 && (
+        <ServiceTable
+          {...props}
+          services={shown}
+          isGrouped={filter.isGrouped}
+          nodes={cluster.facts?.nodes ?? []}
+          explained={new Set(causes.flatMap(({affected}) => affected))}
+        />
       )}
-      <TransferList transfers={transfers} />
-      {services.length > MANY && <FilterForm filter={filter} services={services} />}
-      <Causes causes={causes} />
-      {services.some(({backup}) => backup === 'missing') && (
-        <Form action="/runs">
-          <button type="submit">Back up everything now</button>
-        </Form>
-      )}
-      <Notices services={shown} />
-      <ServiceTable rows={shown.filter(isFull)} explained={explained} hoursOf={hoursOf} clock={clock} />
-      <ul class="dense">
-        {shown
-          .filter((row) => !isFull(row))
-          .map((row) => (
-            <li>
-              <State tone={toneOf(row)}>
-                <a href={pathOf(row.name)}>{row.name}</a>
-              </State>
-            </li>
-          ))}
-      </ul>
+      {shown.length === 0 && services.length > 0 && <p class="quiet">No service matches the search.</p>}
+      <p class="footnote">
+        <Freshness services={services} clock={clock} />
+        <NextJobs jobs={next} clock={clock} />
+      </p>
       <Infrastructure cluster={cluster} rows={infrastructure} />
     </Page>
   )
 }
 
-function headline(services: readonly ServiceRow[]): string {
+/** Answers "is my data safe?". The tone is `good` only if `autopilot status` would succeed and nothing awaits a review. */
+function headline(services: readonly ServiceView[], causes: readonly RootCause[], findings: number): [Tone, string] {
   const count = services.length
-  const troubled = services.filter((row) => needsAttention(row)).length
+  const troubled = services.filter((service) => needsAttention(service) || service.problem !== undefined).length
   const unchecked = services.filter(({health}) => health === 'unknown').length
-  if (count === 0) return 'No services in the autopilot file'
-  if (troubled > 0) return `${troubled} of ${count} services need${troubled === 1 ? 's' : ''} attention`
-  if (unchecked > 0) return `No recent health check for ${counted(unchecked, 'service')}`
-  return count === 1 ? 'Your service is fine' : `All ${count} services are fine`
+  const backedUp = services.filter(({backup}) => backup !== 'off').length
+  const isDown =
+    causes.some((cause) => cause.isDown) || services.some(({health, power}) => health === 'down' && power !== 'stopped')
+  if (count === 0) return ['idle', 'The config file has no services']
+  if (troubled > 0)
+    return [
+      isDown ? 'bad' : 'warn',
+      `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,
+    ]
+  if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
+  if (findings > 0) return ['warn', `${counted(findings, 'finding')} to review`]
+  if (unchecked > 0) return ['warn', `No recent health check for ${counted(unchecked, 'service')}`]
+  if (backedUp === 0) return ['idle', 'No problems, but backups are turned off']
+  if (backedUp < count) return ['good', `${backedUp} of ${count} services ${backedUp === 1 ? 'is' : 'are'} backed up`]
+  return ['good', count === 1 ? 'Your service is backed up' : `All ${count} services are backed up`]
 }
 
-/** Notices leave a service ok, so the table would hide them. A notice about a destination is listed once for all its services. */
-function Notices({services}: Pick<OverviewProps, 'services'>) {
-  const all = services.flatMap(({findings = [], name}) =>
-    findings.filter(({severity}) => severity === 'notice').map((finding) => ({...finding, name})),
-  )
-  const notices = all.filter(({id}, index) => all.findIndex((other) => other.id === id) === index)
-  if (notices.length === 0) return <></>
-  return (
-    <ul class="notices" aria-label="Notices to review">
-      {notices.map(({destination, id, message, name}) => (
-        <li>
-          <State tone="warn">
-            <span>
-              <a href={`${pathOf(name)}#finding-${id}`}>Review {destination ?? name}</a>: {message}
-            </span>
-          </State>
-        </li>
-      ))}
-    </ul>
-  )
+/** Counts the services with a current backup, with current copies, and with a passed restore test. */
+function protectionSummary(services: readonly ServiceView[]): string {
+  const backedUp = services.filter(({backup}) => backup !== 'off' && backup !== 'gone')
+  if (backedUp.length === 0) return 'No service has backups enabled'
+  const copies = backedUp.flatMap((service) => (service.copies ?? []).map((copy) => copyVerdict(service, copy)))
+  const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
+  const tested = backedUp.filter(({restoreTest}) => restoreTest === 'ok').length
+  const currentCopies = copies.filter((verdict) => verdict === 'ok').length
+  return [
+    `${current}/${backedUp.length} backups verified`,
+    copies.length === 0 ? 'no copies' : `${currentCopies}/${copies.length} copies up to date`,
+    `${tested}/${backedUp.length} restores tested`,
+  ].join(' · ')
 }
 
-interface TableProps extends Pick<OverviewProps, 'clock' | 'hoursOf'> {
-  readonly rows: readonly ServiceRow[]
-  /** Names of services whose problem is shown elsewhere. */
-  readonly explained: ReadonlySet<string>
-}
-
-function ServiceTable({clock, explained, hoursOf, rows}: TableProps) {
-  if (rows.length === 0) return <></>
-  return (
-    <table class="services cards" role="table">
-      <thead role="rowgroup">
-        <tr role="row">
-          {['Service', 'Last 48 hours', 'Uptime', 'Response', 'Last backup'].map((name) => (
-            <th role="columnheader" scope="col">
-              {name}
-            </th>
-          ))}
-        </tr>
-      </thead>
-      <tbody role="rowgroup">
-        {rows.map((row) => (
-          <ServiceLine row={row} isExplained={explained.has(row.name)} hours={hoursOf(row.name)} clock={clock} />
-        ))}
-      </tbody>
-    </table>
-  )
-}
-
-interface LineProps {
-  readonly row: ServiceRow
-  readonly isExplained: boolean
-  readonly hours: readonly CheckedHour[]
-  readonly clock: PageClock
-}
-
-function ServiceLine({clock, hours, isExplained, row}: LineProps) {
-  const {findings = [], health, leftOut = [], name, responseMs, type, updates = 0, uptime} = row
-  const facts = [
-    health ?? 'not checked',
-    type,
-    updates > 0 && counted(updates, 'update'),
-    findings.length > 0 && counted(findings.length, 'finding'),
-    leftOut.length > 0 && counted(leftOut.length, 'excluded component'),
-  ]
-  return (
-    <tr role="row">
-      <th role="rowheader" scope="row">
-        <State tone={toneOf(row)}>
-          <a href={pathOf(name)}>{name}</a>
-        </State>
-        <small>{facts.filter((fact) => fact !== false).join(' · ')}</small>
-        {!isExplained && <Problems row={row} clock={clock} />}
-      </th>
-      <td role="cell" class="history">
-        <UptimeStrip hours={hours} to={clock.now} cells={STRIP_HOURS} cellMs={HOUR_MS} />
-      </td>
-      <td role="cell" class="number" data-label="Uptime">
-        {uptime === undefined ? '–' : percent(uptime)}
-      </td>
-      <td role="cell" class="number" data-label="Response">
-        {responseMs === undefined ? '–' : `${responseMs} ms`}
-      </td>
-      <td role="cell" class="number" data-label="Backup">
-        <LastBackup row={row} clock={clock} />
-      </td>
-    </tr>
-  )
-}
-
-interface ProblemsProps {
-  readonly row: ServiceRow
-  readonly clock: PageClock
-  /** Messages that the page shows elsewhere. */
-  readonly omit?: readonly string[]
-}
-
-/** Shows what is wrong with a service now, and what did not work the last time. */
-export function Problems({clock, omit = [], row}: ProblemsProps) {
-  const {cause, failure, problem} = row
-  const last = failure && `last ${failure.kind} failed ${clock.at(Date.parse(failure.at))}: ${failure.message}`
-  const lines = [problem === failure?.message ? undefined : problem, last, cause && `because of ${cause}`]
-  return <>{lines.map((line) => line !== undefined && !omit.includes(line) && <p class="problem">{line}</p>)}</>
-}
-
-/** Returns the tone for a service, which depends on its health and its backups. */
-export function toneOf({backup, health, problem, run}: ServiceRow): Tone {
-  const tone = toneOfHealth(health)
-  const isBackedUp = backup === 'ok' || backup === 'off' || backup === 'gone'
-  if (tone === 'bad' || tone === 'warn') return tone
-  if (run !== undefined) return 'busy'
-  return isBackedUp && problem === undefined ? (health === undefined ? 'good' : tone) : 'warn'
-}
-
-const VERDICTS = {
-  damaged: 'damaged,',
-  gone: 'guest deleted,',
-  unverified: 'not verified,',
-  unknown: 'not seen,',
-  missing: 'none',
-  off: 'off',
-  ok: '',
-  stale: 'too old,',
-} as const
-
-/** The time of the backup comes next, if there is one. */
-function verdictOf({backup, backupTime}: ServiceRow): string {
-  return backupTime === undefined ? VERDICTS[backup].replace(/,$/, '') : VERDICTS[backup]
-}
-
-export function LastBackup({clock, row}: {readonly row: ServiceRow; readonly clock: PageClock}) {
-  const {backup, backupTime, run} = row
+/** Shows the age of the data on the page. Pages use the daemon's regular scans instead of scanning destinations themselves. */
+function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
+  const checks = services.flatMap(({checkedAt}) => (checkedAt === undefined ? [] : Date.parse(checkedAt)))
+  const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])
   return (
     <>
-      {run !== undefined ? (
-        <a class="busy" href={`/runs/${run}`}>
-          running
-        </a>
-      ) : (
+      {checks.length > 0 && (
         <>
-          {backup !== 'ok' && <span class={backup === 'off' ? 'quiet' : 'warn'}>{verdictOf(row)} </span>}
-          {backupTime !== undefined && <Ago at={backupTime} clock={clock} />}
+          Health checked <Ago at={Math.max(...checks)} clock={clock} />.{' '}
+        </>
+      )}
+      {scans.length > 0 && (
+        <>
+          Backups scanned <Ago at={Math.min(...scans)} clock={clock} />.{' '}
         </>
       )}
     </>

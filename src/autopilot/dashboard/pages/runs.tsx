@@ -2,10 +2,12 @@ import {formatDuration} from '../../../domain/time/duration.js'
 import type {StepRow} from '../../runs/history.js'
 import type {TransferStatus} from '../../settings/transfer.js'
 import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
-import {Form} from '../components/form.js'
+import {BackUpAllButton} from '../components/form.js'
 import {Page} from '../components/layout.js'
-import {Ago, Meter, Next, runState, State, stepState, type PageClock} from '../components/indicators.js'
+import {Ago, capitalized, Meter, NextJobs, runState, State, stepState} from '../components/indicators.js'
 import {TransferList} from '../components/transfers.js'
+import {servicePath} from '../components/links.js'
+import type {PageClock} from '../data/page-clock.js'
 
 interface RunsProps {
   readonly runs: ReturnType<Facts['runs']>
@@ -18,13 +20,11 @@ export function RunsPage({clock, next, runs}: RunsProps) {
     <Page title="Runs" section="/runs">
       <div class="title">
         <h1>Runs</h1>
-        <Form action="/runs">
-          <button type="submit">Back up everything now</button>
-        </Form>
+        <BackUpAllButton />
       </div>
       <p class="quiet">
         {runs.length === 0 && 'No runs yet. '}
-        <Next next={next} clock={clock} />
+        <NextJobs jobs={next} clock={clock} />
       </p>
       {runs.length > 0 && (
         <table>
@@ -65,8 +65,8 @@ export function RunsPage({clock, next, runs}: RunsProps) {
 
 /** Returns the results of a run as text: `11 ok, 1 failed`. */
 function counts({failed, ok, open}: Pick<RunDetails, 'failed' | 'ok' | 'open'>): string {
-  const parts = [ok > 0 && `${ok} ok`, failed > 0 && `${failed} failed`, open > 0 && `${open} open`]
-  return parts.filter((part) => part !== false).join(', ')
+  const texts = [ok > 0 && `${ok} ok`, failed > 0 && `${failed} failed`, open > 0 && `${open} open`]
+  return texts.filter((text) => text !== false).join(', ')
 }
 
 interface RunProps {
@@ -82,10 +82,7 @@ export function RunPage({clock, run, transfers}: RunProps) {
   return (
     <Page title={`Run ${run.run}`} section="/runs">
       <div class="title">
-        <h1>
-          {run.kind[0]?.toUpperCase()}
-          {run.kind.slice(1)}
-        </h1>
+        <h1>{capitalized(run.kind)}</h1>
         <p role="status" data-busy={run.active ? '' : undefined}>
           <State tone={tone}>{word}</State> {counts(run)}
         </p>
@@ -93,10 +90,10 @@ export function RunPage({clock, run, transfers}: RunProps) {
       <p class="quiet">
         Started {clock.text(Date.parse(run.startedAt))} · <code>{run.run}</code>
       </p>
-      {run.active && <Meter share={ended / run.steps.length} tone="busy" />}
+      {run.active && <Meter fraction={ended / run.steps.length} tone="busy" />}
       <TransferList transfers={own} />
       {run.open > 0 && !run.active && (
-        <p class="problem">
+        <p class="detail">
           This run was interrupted. To continue it: <code>homelab autopilot resume {run.run}</code>
         </p>
       )}
@@ -113,25 +110,21 @@ export function RunPage({clock, run, transfers}: RunProps) {
         </thead>
         <tbody>
           {run.steps.map((step) => {
-            const [sign, outcome] = stepState(step)
+            const [stepTone, outcome] = stepState(step)
             const hint = step.result?.['hint']
             return (
               <tr>
                 <th scope="row">
                   {/* Names with blanks belong to nodes and manual tasks, so there is no page to link to. */}
-                  {step.service.includes(' ') ? (
-                    step.service
-                  ) : (
-                    <a href={`/services/${encodeURIComponent(step.service)}`}>{step.service}</a>
-                  )}
+                  {step.service.includes(' ') ? step.service : <a href={servicePath(step.service)}>{step.service}</a>}
                 </th>
                 <td>
-                  <State tone={sign}>{outcome}</State>
+                  <State tone={stepTone}>{outcome}</State>
                 </td>
                 <td class="number">{durationOf(step, clock.now)}</td>
                 <td class="text">
                   {step.summary}
-                  {[hint, placeOf(step), ...undoLines(step)].map(
+                  {[hint, restoreLocation(step), ...undoLines(step)].map(
                     (text) => typeof text === 'string' && <small>{text}</small>,
                   )}
                 </td>
@@ -145,10 +138,10 @@ export function RunPage({clock, run, transfers}: RunProps) {
 }
 
 /** Says where something was restored. */
-function placeOf({result = {}}: StepRow): string | undefined {
+function restoreLocation({result = {}}: StepRow): string | undefined {
   const {name, node, target, vmid} = result
   if (typeof vmid === 'number') return `${String(name)} (${vmid}) on ${String(node)}`
-  return typeof target === 'string' && target !== '/' ? `in ${target}` : undefined
+  return typeof target === 'string' && target !== '/' ? `The restored files are in ${target}` : undefined
 }
 
 /** Says where a restore in place has moved the previous files, and how to put them back. */

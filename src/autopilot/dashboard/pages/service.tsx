@@ -1,252 +1,203 @@
-import {dictionary} from '../../../domain/dictionary.js'
+import type {Child} from 'hono/jsx'
+import {guestNoun, type Guest} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
-import {useContext} from 'hono/jsx'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
-import {shortBackupId} from '../../catalog/selection.js'
 import type {TransferStatus} from '../../settings/transfer.js'
-import {RANGES, type Range, type ServiceDetails} from '../data/facts.js'
-import {Actions, pathOf} from './action.js'
-import {LastChecks, line, UptimeStrip} from '../components/charts.js'
-import {BackupGaps, Findings, Holds} from '../components/findings.js'
-import {FormKey} from '../components/form.js'
+import {BackupList} from '../components/backup-list.js'
+import {BackupGaps, Findings, openFindings} from '../components/findings.js'
+import {canAct} from '../components/form.js'
+import {HealthHistory} from '../components/health-history.js'
+import {Ago, percent, State, stepState} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
-import {Ago, percent, State, stepState, type PageClock, type Tone} from '../components/indicators.js'
-import {LastBackup, Problems, toneOf} from './overview.js'
+import {actionUrl} from '../components/links.js'
+import {
+  BackupState,
+  CopyState,
+  HealthState,
+  overallTone,
+  problemLines,
+  ProblemLines,
+  RestoreTestState,
+} from '../components/service-states.js'
 import {TransferList} from '../components/transfers.js'
+import type {ServiceDetails} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
+import type {OfferedAction} from '../data/service-actions.js'
+import type {ServiceView} from '../data/service-views.js'
 
 interface ServiceProps {
-  readonly service: ServiceDetails
-  /** Names and labels of what can be done with it. */
-  readonly actions: readonly (readonly [string, string])[]
-  /** True if the files in its backups can be listed. */
+  readonly service: ServiceView<ServiceDetails>
+  readonly actions: readonly OfferedAction[]
+  /** IP addresses or host names of the service. Undefined while they are being looked up. */
+  readonly addresses: readonly string[] | undefined
+  /** True if the files in the service's backups can be browsed. */
   readonly hasFiles: boolean
-  /** Address at which a script reports; absent if the service has no check of `type: push`. */
-  readonly push?: string | undefined
+  /** The URL that a script calls to report success. Only for a service with a `push` health check. */
+  readonly pushUrl?: string | undefined
   readonly transfers: readonly TransferStatus[]
   readonly clock: PageClock
 }
 
-export function ServicePage({actions, clock, hasFiles, push, service, transfers}: ServiceProps) {
-  const {backups, health, history, muted, name, runs, since, type, updates = 0} = service
-  const path = pathOf(name)
-  const {cellMs, ms} = RANGES[history.range]
-  // A held backup is often old, but it is the one to restore after a loss.
-  const shown = backups.filter(({heldBy}, index) => index < SHOWN_BACKUPS || heldBy !== undefined)
-  const older = backups.filter((backup) => !shown.includes(backup))
-  const checks = history.checks.reduce((sum, hour) => sum + hour.checks, 0)
-  const failures = history.checks.reduce((sum, hour) => sum + hour.failures, 0)
+export function ServicePage(props: ServiceProps) {
+  const {clock, hasFiles, pushUrl, service, transfers} = props
+  const {health, history, mutedUntil, name, since, updates = 0} = service
+  const problems = problemLines(service, clock)
+  const tone = overallTone(service) === 'bad' ? 'bad' : 'warn'
   return (
     <Page title={name} section="/">
       <div class="title">
         <h1>{name}</h1>
         <p>
-          <State tone={toneOf(service)}>{health ?? 'not checked'}</State>
-          <span class="quiet">
-            {since !== undefined && ` since ${clock.text(Date.parse(since))}`} · {type}
-            {updates > 0 && ` · ${counted(updates, 'update')}`}
-            {muted !== undefined && ` · muted until ${muted === '' ? 'it works' : clock.text(Date.parse(muted))}`}
-          </span>
+          <HealthState service={service} />
+          {since !== undefined && <span class="quiet"> since {clock.text(Date.parse(since))}</span>}{' '}
+          {updates > 0 && <span class="badge">{counted(updates, 'update')}</span>}
+          {mutedUntil !== undefined && (
+            <span class="badge">muted until {mutedUntil === Infinity ? 'it is healthy' : clock.text(mutedUntil)}</span>
+          )}
         </p>
       </div>
-      {/* Each finding has its own link to acknowledge it. */}
-      <Actions actions={actions.filter(([action]) => action !== 'acknowledge')} service={name} />
-      <Problems row={service} clock={clock} omit={service.findings?.map(({message}) => message) ?? []} />
-      {push !== undefined && (
+      {problems.length > 0 && (
+        <ul class="issues" aria-label="Problems">
+          <li class={tone}>
+            <State tone={tone}>{problems[0]}</State>
+            <ProblemLines lines={problems.slice(1)} />
+          </li>
+        </ul>
+      )}
+      <Findings findings={openFindings([service])} hasFiles={hasFiles} clock={clock} />
+      <ActionBar {...props} />
+      <TransferList transfers={transfers} />
+      <Protection service={service} clock={clock} />
+      <Placement {...props} />
+      {pushUrl !== undefined && (
         <p>
-          Its script reports at <code>{push}</code>, and failures at the same address with <code>/fail</code>.
+          To report success, a script calls <code>{pushUrl}</code>. To report a failure, it appends <code>/fail</code>.
         </p>
       )}
-
-      <TransferList transfers={transfers} />
-      <Findings service={service} clock={clock} />
-
-      <section aria-labelledby="history">
-        <div class="heading">
-          <h2 id="history">History</h2>
-          <nav aria-label="Time range" class="switch">
-            {(Object.keys(RANGES) as Range[]).map((range) => (
-              <a href={`${path}?range=${range}`} aria-current={range === history.range ? 'true' : undefined}>
-                {RANGES[range].label}
-              </a>
-            ))}
-          </nav>
-        </div>
-        <dl class="figures">
-          <div>
-            <dt>Uptime</dt>
-            <dd>{checks === 0 ? '–' : percent(1 - failures / checks)}</dd>
-          </div>
-          <div>
-            <dt>Typical response</dt>
-            <dd>{typical(history.responses)}</dd>
-          </div>
-          <div>
-            <dt>Last backup</dt>
-            <dd>
-              <LastBackup row={service} clock={clock} />
-            </dd>
-          </div>
-          <div>
-            <dt>Restore tested</dt>
-            <dd>
-              {service.restoreTestedAt === undefined ? 'never' : <Ago at={service.restoreTestedAt} clock={clock} />}
-              {service.notTestable !== undefined && <small> not testable: {service.notTestable}</small>}
-              {service.restoreSeconds !== undefined && <small> took {formatDuration(service.restoreSeconds)}</small>}
-            </dd>
-          </div>
-        </dl>
-        <UptimeStrip hours={history.checks} to={clock.now} cells={ms / cellMs} cellMs={cellMs} clock={clock} />
-        {history.range === '48h' && <LastChecks checks={history.last} clock={clock} />}
-        <ResponseChart service={service} timeZone={clock.timeZone} />
-      </section>
-
       <section aria-labelledby="backups">
         <h2 id="backups">Backups</h2>
         <BackupGaps service={service} />
-        {backups.length === 0 && (
-          <p class="quiet">
-            {service.backup === 'off'
-              ? 'No backups: the autopilot file says backup: false.'
-              : 'No backups yet. To make one, press “Back up” above.'}
-          </p>
-        )}
-        {backups.length > 0 && <BackupTable service={service} backups={shown} hasFiles={hasFiles} clock={clock} />}
-        {older.length > 0 && (
-          <details>
-            <summary>{older.length} older ones</summary>
-            <BackupTable service={service} backups={older} hasFiles={hasFiles} clock={clock} />
-          </details>
-        )}
+        <BackupList service={service} hasFiles={hasFiles} clock={clock} />
       </section>
-
-      <section aria-labelledby="runs">
-        <h2 id="runs">Runs</h2>
-        {runs.length === 0 ? (
-          <p class="quiet">No runs yet.</p>
-        ) : (
-          <table class="steps">
-            <tbody>
-              {runs.map((step) => {
-                const [tone, word] = stepState(step)
-                return (
-                  <tr>
-                    <td>
-                      <State tone={tone}>
-                        {step.kind} {word}
-                      </State>
-                    </td>
-                    <td>
-                      <a href={`/runs/${step.run}`}>
-                        {step.startedAt === undefined ? step.run : <Ago at={step.startedAt} clock={clock} />}
-                      </a>
-                    </td>
-                    <td class="text">{step.outcome === 'ok' ? <code>{step.summary}</code> : step.summary}</td>
-                  </tr>
-                )
-              })}
-            </tbody>
-          </table>
-        )}
-      </section>
+      {(health !== undefined || history.checks.length > 0) && <HealthHistory service={service} clock={clock} />}
+      <RecentRuns service={service} clock={clock} />
     </Page>
   )
 }
 
-const SHOWN_BACKUPS = 5
-const BACKUP_TONES = dictionary<Tone>({verified: 'good', unverified: 'warn'})
-
-interface BackupsProps extends Pick<ServiceDetails, 'backups'>, Pick<ServiceProps, 'hasFiles'> {
-  readonly service: ServiceDetails
-  readonly clock: PageClock
-}
-
-function BackupTable({backups, clock, hasFiles, service: {name}}: BackupsProps) {
-  const isReadOnly = useContext(FormKey) === undefined
-  const link = (id: string, ...page: readonly string[]): string =>
-    `${pathOf(name, ...page)}?${new URLSearchParams({backup: id}).toString()}`
+function ActionBar({actions, service: {name: service, run}}: ServiceProps) {
+  if (!canAct()) return <></>
   return (
-    <table>
-      <thead>
-        <tr>
-          <th scope="col">Made</th>
-          <th scope="col" class="number">
-            Size
-          </th>
-          <th scope="col">State</th>
-          <th scope="col" class="wide">
-            Stored as
-          </th>
-          <td />
-        </tr>
-      </thead>
-      <tbody>
-        {backups.map(({heldBy, id, sizeBytes, state, time}) => (
-          <tr>
-            <td>{clock.text(Date.parse(time))}</td>
-            <td class="number">{formatSize(sizeBytes)}</td>
-            <td>
-              <State tone={BACKUP_TONES[state] ?? 'bad'}>{state}</State>
-              <Holds heldBy={heldBy} />
-            </td>
-            <td class="wide">
-              <code title={id}>{shortBackupId(id)}</code>
-            </td>
-            <td class="number">
-              {!isReadOnly && (
-                <>
-                  {hasFiles && (
-                    <>
-                      <a href={link(id, 'files')}>Files</a> ·{' '}
-                    </>
-                  )}
-                  <a href={link(id, 'do', 'restore')}>Restore</a>
-                </>
-              )}
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+    <nav class="actions" aria-label="Actions">
+      {run !== undefined && (
+        <a class="primary" href={`/runs/${run}`}>
+          Show progress
+        </a>
+      )}
+      {actions.map(({label, name, query, style}) => (
+        <a class={style} href={actionUrl(service, name, query)}>
+          {label}
+        </a>
+      ))}
+    </nav>
   )
 }
 
-type Responses = ServiceDetails['history']['responses']
-
-/** Returns the median of the response times, which a few slow responses do not affect. */
-function typical(responses: Responses): string {
-  const sorted = responses.map(({responseMs}) => responseMs).sort((a, b) => a - b)
-  return sorted.length === 0 ? '–' : `${sorted[Math.floor(sorted.length / 2)]} ms`
+function Fact({children, label}: {readonly label: string; readonly children?: Child}) {
+  return (
+    <div>
+      <dt>{label}</dt>
+      <dd>{children}</dd>
+    </div>
+  )
 }
 
-const WIDTH = 1000
-const HEIGHT = 200
-
-/** Shows the response times as a static image. A script replaces it by an interactive chart. */
-function ResponseChart({service, timeZone}: {readonly service: ServiceDetails; readonly timeZone: string}) {
-  const {from, range, responses, to} = service.history
-  if (responses.length < 2) return <></>
-  const [start, end] = [Date.parse(from), Date.parse(to)]
-  const most = Math.max(...responses.map(({responseMs}) => responseMs), 1)
-  const points = responses.map(({responseMs, time}) => ({
-    x: ((time - start) / (end - start)) * WIDTH,
-    y: HEIGHT - (responseMs / most) * HEIGHT * 0.9,
-  }))
+function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
+  const {copies = [], notTestable, restoreSeconds} = service
   return (
-    <figure>
-      <figcaption class="line">
-        <span>Response time</span>
-        <output>at most {most} ms</output>
-      </figcaption>
-      <div
-        class="chart"
-        data-chart={`/api/v1/services/${encodeURIComponent(service.name)}?range=${range}`}
-        data-zone={timeZone}
-      >
-        <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio="none" aria-hidden="true">
-          <path d={line(points, WIDTH / 20)} />
-        </svg>
-      </div>
-    </figure>
+    <dl class="facts">
+      <Fact label="Last backup">
+        <BackupState service={service} clock={clock} />
+      </Fact>
+      {copies.map((copy) => (
+        <Fact label={`Copy: ${copy.place}`}>
+          <CopyState service={service} copy={copy} clock={clock} />
+        </Fact>
+      ))}
+      <Fact label="Restore test">
+        <RestoreTestState service={service} clock={clock} />
+        {notTestable === undefined ? (
+          restoreSeconds !== undefined && <small>took {formatDuration(restoreSeconds)}</small>
+        ) : (
+          <small>{notTestable}</small>
+        )}
+      </Fact>
+    </dl>
+  )
+}
+
+function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, node, power, type}}: ServiceProps) {
+  return (
+    <dl class="facts">
+      <Fact label={guest === undefined ? 'Runs on' : 'Node'}>
+        {node ?? 'unknown'}
+        {isNodeOffline && ' (offline)'}
+        <small>{guest === undefined ? type : `${guestNoun(guest.type)} ${guest.vmid}`}</small>
+      </Fact>
+      <Fact label="Address">
+        {addresses === undefined ? <span data-busy="">looking up…</span> : (addresses[0] ?? 'unknown')}
+        {addresses !== undefined && addresses.length > 1 && <small>{addresses.slice(1, 3).join(', ')}</small>}
+      </Fact>
+      {guest?.status === 'running' && power === 'running' && !isNodeOffline && <Load {...guest} />}
+    </dl>
+  )
+}
+
+function Load({cpus = 1, cpuUsage = 0, memoryBytes = 0, memoryUsedBytes = 0}: Guest) {
+  return (
+    <>
+      <Fact label="CPU">
+        {percent(cpuUsage, 0)}
+        <small>of {counted(cpus, 'core')}</small>
+      </Fact>
+      <Fact label="Memory">
+        {formatSize(memoryUsedBytes)}
+        <small>of {formatSize(memoryBytes)}</small>
+      </Fact>
+    </>
+  )
+}
+
+function RecentRuns({clock, service: {runs}}: Pick<ServiceProps, 'clock' | 'service'>) {
+  if (runs.length === 0) return <></>
+  return (
+    <section aria-labelledby="runs">
+      <h2 id="runs">Recent runs</h2>
+      <table class="steps">
+        <tbody>
+          {runs.map((step) => {
+            const [tone, outcome] = stepState(step)
+            // The summary of a successful backup or restore is a backup ID, which means nothing to the reader.
+            const isBackupId = step.summary === step.result?.['backup']
+            return (
+              <tr>
+                <td>
+                  <State tone={tone}>
+                    {step.kind} {outcome}
+                  </State>
+                </td>
+                <td>
+                  <a href={`/runs/${step.run}`}>
+                    {step.startedAt === undefined ? 'not started' : <Ago at={step.startedAt} clock={clock} />}
+                  </a>
+                </td>
+                <td class="text">{!isBackupId && step.summary}</td>
+              </tr>
+            )
+          })}
+        </tbody>
+      </table>
+    </section>
   )
 }

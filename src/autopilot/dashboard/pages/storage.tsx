@@ -1,56 +1,57 @@
 import {useText} from '../../estimate/recommendation.js'
 import {formatSize} from '../../../domain/text/size.js'
-import type {ClusterFacts, GrowingStorage} from '../../monitoring/cluster-health.js'
+import type {GrowingStorage} from '../../monitoring/cluster-health.js'
 import type {StorageEstimate} from '../../estimate/storage.js'
-import type {Scenario} from '../../recovery/survival.js'
-import {line} from '../components/charts.js'
-import type {ServiceRow} from '../data/facts.js'
-import {CopyTable, SurvivalTable} from '../components/survival.js'
+import {linePath} from '../components/charts.js'
+import {Pending, State} from '../components/indicators.js'
+import {
+  byUrgency,
+  ClusterNotice,
+  storageName,
+  storageUsage,
+  toneOfStorage,
+  untilFull,
+} from '../components/infrastructure.js'
 import {Page} from '../components/layout.js'
-import {Pending, percent, State, type PageClock} from '../components/indicators.js'
-import {byUrgency, shareOf, storageName, toneOfStorage, untilFull} from '../components/infrastructure.js'
+import type {ClusterSnapshot} from '../data/cluster-cache.js'
+import type {PageClock} from '../data/page-clock.js'
 
 /** Storages that will be full within this number of days are mentioned in the headline. */
 const SOON_DAYS = 90
 
 interface StorageProps {
   readonly estimate: StorageEstimate | undefined
-  readonly cluster: {readonly facts?: ClusterFacts; readonly problem?: string}
-  readonly scenarios: readonly Scenario[] | undefined
-  readonly services: readonly ServiceRow[]
+  readonly cluster: ClusterSnapshot
   readonly clock: PageClock
 }
 
-export function StoragePage({clock, cluster: {facts, problem}, estimate, scenarios, services}: StorageProps) {
-  const storages = byUrgency(facts?.storages ?? [])
+export function StoragePage({clock, cluster, estimate}: StorageProps) {
+  const storages = byUrgency(cluster.facts?.storages ?? [])
   const soon = storages.find(({daysLeft = Number.POSITIVE_INFINITY}) => daysLeft < SOON_DAYS)
   return (
-    <Page title="Storage" section="/storage">
+    <Page title="Storage" section="/backups">
       <h1>{soon?.daysLeft === undefined ? 'Storage' : `${storageName(soon)} will be ${untilFull(soon.daysLeft)}`}</h1>
-      {problem !== undefined && <p class="problem">The cluster does not answer: {problem}</p>}
-      {facts === undefined && problem === undefined && <Pending>Waiting for the cluster…</Pending>}
+      <ClusterNotice cluster={cluster} />
       <ul class="storages">
-        {storages.map((one) => (
+        {storages.map((storage) => (
           <li>
             <h2>
-              <State tone={toneOfStorage(one)}>{storageName(one)}</State>
+              <State tone={toneOfStorage(storage)}>{storageName(storage)}</State>
             </h2>
             <p>
-              {percent(shareOf(one), 0)} of {formatSize(one.totalBytes ?? 0)}
-              {one.daysLeft !== undefined && `, ${untilFull(one.daysLeft)} at ${formatSize(growth(one))} a day`}
+              {storageUsage(storage)}
+              {storage.daysLeft !== undefined && ` at ${formatSize(growth(storage))} a day`}
             </p>
-            <Forecast storage={one} now={clock.now} />
+            <Forecast storage={storage} now={clock.now} />
           </li>
         ))}
       </ul>
-      <CopyTable services={services} clock={clock} />
-      <SurvivalTable scenarios={scenarios} clock={clock} />
       <section aria-labelledby="needs">
-        <h2 id="needs">Backups</h2>
+        <h2 id="needs">Space needed by each backup method</h2>
         {estimate === undefined ? (
-          <Pending>Measuring what they need, which takes some minutes…</Pending>
+          <Pending>Measuring the data of each service. This can take a few minutes…</Pending>
         ) : (
-          <Needs {...estimate} />
+          <EstimateTable {...estimate} />
         )}
       </section>
     </Page>
@@ -58,7 +59,7 @@ export function StoragePage({clock, cluster: {facts, problem}, estimate, scenari
 }
 
 /** Shows the storage that backups need now, and after the retention has reached its maximum number of backups. */
-function Needs({recommendation, results}: StorageEstimate) {
+function EstimateTable({recommendation, results}: StorageEstimate) {
   return (
     <>
       {recommendation?.text.split('\n').map((text) => (
@@ -107,22 +108,22 @@ const HEIGHT = 100
 
 function Forecast({now, storage}: {readonly storage: GrowingStorage; readonly now: number}) {
   const {history = [], totalBytes = 1, usedBytes = 0} = storage
-  const at = (days: number, bytes: number) => ({
+  const point = (days: number, bytes: number) => ({
     x: ((days + SHOWN_DAYS) / (2 * SHOWN_DAYS)) * WIDTH,
     y: HEIGHT * (1 - Math.min(1, bytes / totalBytes)),
   })
   const past = history
-    .map(({time, usedBytes: used}) => at((time - now / 1000) / DAY_SECONDS, used))
+    .map(({time, usedBytes: used}) => point((time - now / 1000) / DAY_SECONDS, used))
     .filter(({x}) => x >= 0 && x <= WIDTH / 2)
-  const today = at(0, usedBytes)
+  const today = point(0, usedBytes)
   const ahead = Math.min(SHOWN_DAYS, storage.daysLeft ?? SHOWN_DAYS)
-  const known = line([...past, today])
+  const known = linePath([...past, today])
   return (
     <figure class="forecast">
       <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio="none" aria-hidden="true">
         <path class="area" d={`${known}V${HEIGHT}H${past[0]?.x.toFixed(1) ?? WIDTH / 2}z`} />
         <path d={known} />
-        <path class="future" d={line([today, at(ahead, usedBytes + growth(storage) * ahead)])} />
+        <path class="future" d={linePath([today, point(ahead, usedBytes + growth(storage) * ahead)])} />
         <path class="today" d={`M${WIDTH / 2} 0V${HEIGHT}`} />
       </svg>
       <figcaption class="line">

@@ -1,0 +1,52 @@
+import type {BackupCalendar, DayState} from '../data/calendar.js'
+import {servicePath} from './links.js'
+
+const LABELS: Readonly<Record<DayState, string>> = {
+  verified: 'verified',
+  held: 'held',
+  unverified: 'not verified',
+  missing: 'missing',
+  damaged: 'damaged',
+  expired: 'expired',
+  none: 'none due',
+}
+const MONDAY = 1
+
+/** Shows a grid of services by day. Each state has its own shape, and phones show only the last 14 days. */
+export function Calendar({days, rows}: BackupCalendar) {
+  const format = new Intl.DateTimeFormat('en-GB', {timeZone: 'UTC', weekday: 'short', day: 'numeric', month: 'short'})
+  const dates = days.map((day) => format.format(day))
+  return (
+    <>
+      <table class="calendar">
+        <thead>
+          <tr>
+            <th scope="col">Service</th>
+            {days.map((day, index) => (
+              <th scope="col" title={dates[index]} class={new Date(day).getUTCDay() === MONDAY ? 'monday' : undefined}>
+                {new Date(day).getUTCDate()}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(({service, states}) => (
+            <tr>
+              <th scope="row">
+                <a href={`${servicePath(service)}#backups`}>{service}</a>
+              </th>
+              {states.map((state, index) => (
+                <td class={`day-${state}`} title={`${dates[index]}: ${LABELS[state]}`} />
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <ul class="legend" aria-label="Legend">
+        {Object.entries(LABELS).map(([state, label]) => (
+          <li class={`day-${state}`}>{label}</li>
+        ))}
+      </ul>
+    </>
+  )
+}

@@ -1,0 +1,76 @@
+import {counted} from '../../../domain/text/lines.js'
+import {formatSize} from '../../../domain/text/size.js'
+import type {DestinationForecast} from '../../jobs/forecast.js'
+import type {GrowingStorage} from '../../monitoring/cluster-health.js'
+import {PRIMARY} from '../../settings/target.js'
+import type {DestinationSummary} from '../data/destinations.js'
+import {Meter, Pending, State} from './indicators.js'
+import {storageName, storageUsage, toneOfStorage, usedFraction} from './infrastructure.js'
+
+export interface DestinationsProps {
+  readonly destinations: readonly DestinationSummary[]
+  /** Undefined while the forecasts are being computed. */
+  readonly forecasts: readonly DestinationForecast[] | undefined
+  readonly storages: readonly GrowingStorage[]
+}
+
+/** Shows a card for each destination, with its storage use and forecast. */
+export function Destinations({destinations, forecasts, storages}: DestinationsProps) {
+  return (
+    <ul class="destinations">
+      {destinations.map((destination) => {
+        const {backups, current, folder, name, scanProblem, services, storage} = destination
+        return (
+          <li>
+            <h3>
+              {name === PRIMARY ? 'Primary' : name}{' '}
+              <small>{storage === undefined ? folder : `storage ${storage}`}</small>
+            </h3>
+            <State tone={current === services ? 'good' : 'warn'}>
+              {current} of {counted(services, 'service')} up to date · {counted(backups, 'backup')}
+            </State>
+            {scanProblem !== undefined && <p class="detail">The last scan failed: {scanProblem}</p>}
+            {storage === undefined ? (
+              <FolderUsage destination={destination} forecasts={forecasts} />
+            ) : (
+              storages.filter((candidate) => candidate.storage === storage).map((found) => <StorageUsage {...found} />)
+            )}
+          </li>
+        )
+      })}
+    </ul>
+  )
+}
+
+function StorageUsage(storage: GrowingStorage) {
+  return (
+    <>
+      <Meter fraction={usedFraction(storage)} tone={toneOfStorage(storage)} />
+      <p class="detail">
+        {storageName(storage)}: {storageUsage(storage)}.{storage.daysLeft === undefined && ' No growth is forecast.'}
+      </p>
+    </>
+  )
+}
+
+function FolderUsage({
+  destination: {name, usedBytes},
+  forecasts,
+}: Pick<DestinationsProps, 'forecasts'> & {readonly destination: DestinationSummary}) {
+  if (forecasts === undefined) return <Pending>Computing the forecast…</Pending>
+  const {neededBytes, space} = forecasts.find(({destination}) => destination === name) ?? {}
+  const missingBytes = space?.missingBytes
+  return (
+    <>
+      {space !== undefined && (
+        <Meter fraction={usedBytes / Math.max(1, space.availableBytes)} tone={missingBytes ? 'warn' : 'good'} />
+      )}
+      <p class="detail">
+        Uses about {formatSize(usedBytes)}
+        {space !== undefined && ` of the available ${formatSize(space.availableBytes)}`}.
+        {neededBytes !== undefined && ` Forecast: ${formatSize(neededBytes)} with all retained backups.`}
+      </p>
+      {missingBytes !== undefined && <State tone="warn">Needs {formatSize(missingBytes)} more space</State>}
+    </>
+  )
+}

@@ -1,0 +1,124 @@
+import {DAY_MS} from '../../../domain/time/duration.js'
+import {nextScheduled} from '../../../domain/time/schedule.js'
+import {clockOf} from '../../../domain/time/zone.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Replica} from '../../catalog/records.js'
+import {heldReplicas} from '../../catalog/retention.js'
+import {GRACE_SECONDS} from '../../catalog/schedule.js'
+import {verdict} from '../../catalog/verdict.js'
+import type {ServiceSettings} from '../../settings/settings.js'
+import {primaryTarget} from '../../settings/target.js'
+import type {BackupAttempt} from '../../state/state.js'
+
+/** The states of a day in the calendar. If a day has several states, the calendar shows the earliest in this list. */
+const DAY_STATES = ['damaged', 'missing', 'held', 'verified', 'unverified', 'expired', 'none'] as const
+export type DayState = (typeof DAY_STATES)[number]
+
+const CALENDAR_DAYS = 30
+const GRACE_MS = GRACE_SECONDS * 1000
+/** Every time zone's offset is a multiple of 15 minutes, so all times in such an interval have the same local date. */
+const QUARTER_HOUR_MS = 900_000
+
+export interface BackupCalendar {
+  /** The local dates, oldest first. Each is given as midnight UTC of that date, in ms since 1970. */
+  readonly days: readonly number[]
+  readonly rows: readonly {readonly service: string; readonly states: readonly DayState[]}[]
+}
+
+interface DatedState {
+  /** ms since 1970 */
+  readonly time: number
+  readonly state: DayState
+}
+
+/** Returns the state of each service's backups at the primary destination for the last 30 days, from recorded data only. */
+export function backupCalendar(autopilot: Autopilot): BackupCalendar {
+  const {settings, state, timing} = autopilot
+  const today = localDay(timing.now(), settings.timeZone)
+  const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
+  const dueTimes = firstDueTimes(autopilot, today - CALENDAR_DAYS * DAY_MS)
+  const attempts = new Map<string, BackupAttempt[]>()
+  // Attempts from before the first day show that backups of a service were already due on that day.
+  for (const attempt of state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS)) {
+    if (!attempts.has(attempt.service)) attempts.set(attempt.service, [])
+    attempts.get(attempt.service)?.push(attempt)
+  }
+
+  const services = settings.services.filter(({backup, isGone}) => backup || isGone)
+  const rows = services.map((service) => {
+    const byDay = statesByDay(autopilot, service, attempts.get(service.name) ?? [], dueTimes)
+    return {service: service.name, states: days.map((day) => byDay.get(day) ?? 'none')}
+  })
+  return {days, rows}
+}
+
+function statesByDay(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  attempts: readonly BackupAttempt[],
+  dueTimes: readonly number[],
+): Map<number, DayState> {
+  const stored = storedStates(autopilot, service)
+  const newestTime = Math.max(0, ...stored.map(({time}) => time))
+  const made = attempts.filter(({isOk}) => isOk)
+  // Retention never deletes the newest backup, so a backup can only have expired if a later one exists.
+  const removed = made.map(({time}): DatedState => ({time, state: time < newestTime ? 'expired' : 'missing'}))
+
+  // Gaps before the first recorded attempt may come from retention, for example after the state database was rebuilt.
+  const trackedSince = Math.min(newestTime || Infinity, ...attempts.map(({time}) => time))
+  const backupTimes = [...stored, ...made].map(({time}) => time)
+  const isMet = (due: number): boolean => backupTimes.some((time) => time >= due && time <= due + GRACE_MS)
+  const failedTimes = attempts.filter(({isOk}) => !isOk).map(({time}) => time)
+  const missedTimes = service.backup ? dueTimes.filter((due) => due > trackedSince && !isMet(due)) : []
+  const missed = [...failedTimes, ...missedTimes].map((time): DatedState => ({time, state: 'missing'}))
+
+  // Later entries replace earlier ones: a day with a stored backup is not missing because another attempt failed.
+  const layers = [missed, service.isGone ? [] : removed, stored]
+  return new Map(layers.flatMap((layer) => [...groupByDay(layer, autopilot.settings.timeZone)]))
+}
+
+function storedStates({catalog, settings, timing}: Autopilot, service: ServiceSettings): DatedState[] {
+  const replicas = catalog.replicas(primaryTarget(settings, service))
+  const holds = catalog.openFindings(service.name).flatMap((finding) => finding.holds ?? [])
+  const held = new Set(holds.flatMap((hold) => heldReplicas(replicas, hold)))
+  const stateOf = (replica: Replica): DayState => {
+    const {condition, state} = verdict(replica, timing.now())
+    if (condition === 'missing') return 'missing'
+    if (state === 'problem') return 'damaged'
+    if (held.has(replica)) return 'held'
+    return state === 'ok' ? 'verified' : 'unverified'
+  }
+
+  return replicas.map((replica) => ({time: replica.receipt.time, state: stateOf(replica)}))
+}
+
+function groupByDay(entries: readonly DatedState[], timeZone: string): Map<number, DayState> {
+  const byDay = new Map<number, DayState>()
+  for (const {state, time} of entries) {
+    const day = localDay(time, timeZone)
+    if (DAY_STATES.indexOf(state) < DAY_STATES.indexOf(byDay.get(day) ?? 'none')) byDay.set(day, state)
+  }
+
+  return byDay
+}
+
+/** Returns the first scheduled backup time of each day. Omits a time while its backup may still be running. */
+function firstDueTimes({settings: {backup, timeZone}, timing}: Autopilot, since: number): number[] {
+  const times = new Map<number, number>()
+  let after = since
+  for (;;) {
+    const due = (nextScheduled(backup.schedule, after / 1000, timeZone) ?? Infinity) * 1000
+    if (due + GRACE_MS > timing.now()) return [...times.values()]
+    const day = localDay(due, timeZone)
+    if (!times.has(day)) times.set(day, due)
+    // Skipping the rest of the day keeps a schedule such as "every minute" cheap.
+    after = due
+    while (localDay(after + QUARTER_HOUR_MS, timeZone) === day) after += QUARTER_HOUR_MS
+  }
+}
+
+/** Returns the date of a time in a time zone, as midnight UTC of that date in ms since 1970. */
+function localDay(time: number, timeZone: string): number {
+  const {day, month, year} = clockOf(timeZone)((time - (time % QUARTER_HOUR_MS)) / 1000)
+  return Date.UTC(year, month - 1, day)
+}

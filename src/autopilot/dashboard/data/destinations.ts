@@ -1,0 +1,73 @@
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Receipt} from '../../catalog/records.js'
+import {targetStatus} from '../../catalog/target-status.js'
+import {assess} from '../../catalog/verdict.js'
+import {copyTargets, isInCluster, primaryTargets, type Target} from '../../settings/target.js'
+
+/** The recorded contents of one folder, repository or Proxmox storage. */
+export interface DestinationSummary {
+  /** The name from `backup.copies`, or `backup` for the primary destination. */
+  readonly name: string
+  /** Set if the backups are on a Proxmox storage. */
+  readonly storage: string | undefined
+  /** Set if the backups are in a local folder. The address of a remote repository is omitted, because it can contain a password. */
+  readonly folder: string | undefined
+  services: number
+  /** Number of services that have a recent, verified backup at this destination. */
+  current: number
+  backups: number
+  /** Exact for archives. For a repository, the size of the unique data before compression. */
+  usedBytes: number
+  /** Why the latest scan failed. */
+  scanProblem: string | undefined
+}
+
+/** Summarizes each destination from the catalog. The primary destination appears once for files and once per Proxmox storage. */
+export function destinationSummaries(autopilot: Autopilot): DestinationSummary[] {
+  const {catalog, settings, timing} = autopilot
+  const backedUp = settings.services.filter(({backup}) => backup)
+  const summaries = new Map<string, DestinationSummary>()
+  for (const target of [...primaryTargets(settings), ...copyTargets(settings, backedUp)]) {
+    const existing = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+    const receipts = existing.map(({receipt}) => receipt)
+    const empty = emptySummary(target, receipts[0])
+    const key = JSON.stringify([empty.name, empty.storage])
+    const summary = summaries.get(key) ?? empty
+    summaries.set(key, summary)
+    summary.backups += receipts.length
+    summary.usedBytes += storedBytes(receipts)
+    summary.scanProblem ??= catalog.scan(target)?.failure?.message
+    if (!target.service.backup) continue
+    summary.services += 1
+    summary.current += Number(targetStatus(autopilot, target, timing.now()).state === 'ok')
+  }
+
+  return [...summaries.values()]
+}
+
+/** Returns the names of the copy destinations that were disconnected or unreachable at their latest scan. */
+export function offlineDestinations({catalog, settings}: Autopilot): Set<string> {
+  const backedUp = settings.services.filter(({backup}) => backup)
+  const offline = copyTargets(settings, backedUp).filter((target) => catalog.scan(target)?.failure?.isOffline === true)
+  return new Set(offline.map(({destination}) => destination.name))
+}
+
+function emptySummary({destination, service}: Target, newest: Receipt | undefined): DestinationSummary {
+  const {backup, isPrimary, name} = destination
+  const isOnStorage = isInCluster(service) && (isPrimary === true || (backup.root ?? backup.repository) === undefined)
+  const configured = (isPrimary && service.storage) ?? backup.storage ?? ''
+  const storage = isOnStorage ? (parseBackupVolume(newest?.id ?? '')?.storage ?? configured) : undefined
+  const address = backup.repository ?? backup.root
+  const folder = !isOnStorage && address?.startsWith('/') === true ? address : undefined
+  return {name, storage, folder, services: 0, current: 0, backups: 0, usedBytes: 0, scanProblem: undefined}
+}
+
+/** A repository stores its oldest backup in full, and only the added data of each later backup. */
+function storedBytes(newestFirst: readonly Receipt[]): number {
+  const sizes = newestFirst.map((receipt) => {
+    const added = receipt === newestFirst.at(-1) ? undefined : receipt.addedBytes
+    return receipt.storedBytes ?? added ?? receipt.sizeBytes
+  })
+  return sizes.reduce((sum, size) => sum + size, 0)
+}

@@ -1,0 +1,52 @@
+import type {Autopilot} from '../../autopilot.js'
+import type {Site} from '../site.js'
+import type {ServiceView} from './service-views.js'
+
+/** A button on the page of a service. */
+export interface OfferedAction {
+  /** The last segment of the action's URL. */
+  readonly name: string
+  readonly label: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly style: 'danger' | 'primary' | 'secondary'
+}
+
+/** Returns the actions that apply to a service in its current state, the primary action first. */
+export function offeredActions(autopilot: Autopilot, actions: Site['actions'], view: ServiceView): OfferedAction[] {
+  const service = autopilot.settings.services.find(({name}) => name === view.name)
+  const applies = applicability(autopilot, view)
+  const offered = Object.entries(actions).filter(
+    ([name, action]) => service !== undefined && action.fits(service) && (applies[name] ?? true),
+  )
+  // If a finding holds a backup, restoring that backup is the primary action, and the finding shows its button.
+  const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
+  const primary = preferred.find((name) => offered.some(([other]) => other === name))
+  const buttons = offered.map(([name, {isDestructive, label}]): OfferedAction => {
+    if (name === 'mute' && view.mutedUntil !== undefined)
+      return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
+    return {name, label, style: name === primary ? 'primary' : isDestructive ? 'danger' : 'secondary'}
+  })
+  const order = ['primary', 'secondary', 'danger']
+  return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))
+}
+
+/** Returns whether each action can succeed now, by action name. An action that is not listed always applies. */
+function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
+  const {backupTime, copies = [], isNodeOffline, name, power, run, updates} = view
+  const isIdle = run === undefined
+  const isAvailable = isIdle && !isNodeOffline && view.backup !== 'gone'
+  const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
+  const lastUpdate = state.lastStep(name, 'update')
+  return {
+    // Each finding has its own Acknowledge button.
+    acknowledge: false,
+    backup: isAvailable,
+    restore: isIdle && hasBackup,
+    'restore-in-place': isIdle && hasBackup,
+    'restore-test': isIdle && hasBackup,
+    rollback: isAvailable && lastUpdate !== undefined,
+    start: isAvailable && power !== 'running',
+    stop: isAvailable && power !== 'stopped',
+    update: isAvailable && power !== 'stopped' && updates !== 0,
+  }
+}

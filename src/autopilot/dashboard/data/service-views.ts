@@ -1,0 +1,96 @@
+import {guestsCalled, type Guest} from '../../../domain/guest.js'
+import type {Autopilot} from '../../autopilot.js'
+import type {Backup} from '../../catalog/selection.js'
+import {heldBackups} from '../../jobs/backups.js'
+import type {KnownGuest} from '../../settings/known-guest.js'
+import {serviceHost} from '../../settings/location.js'
+import {guestSelector, type ServiceSettings} from '../../settings/settings.js'
+import {isInCluster, primaryTarget} from '../../settings/target.js'
+import type {ClusterSnapshot} from './cluster-cache.js'
+import type {ServiceRow} from './facts.js'
+
+export const THIS_MACHINE = 'this machine'
+/** Proxmox VE updates its list of guests every 10 seconds, so the list can show the state from before a start or a stop. */
+const GUEST_LIST_LAG_MS = 15_000
+
+/** The data that pages show about a service in addition to its status. */
+export interface ServiceContext {
+  /** The node or host that runs the service. Undefined for a guest that cannot be located. */
+  readonly node: string | undefined
+  readonly isNodeOffline: boolean
+  /** Only for a guest of the Proxmox VE cluster. */
+  readonly clusterGuest: Guest | undefined
+  readonly power: 'running' | 'stopped' | undefined
+  /** When alerts about the service resume, in ms since 1970. Infinity: when the service is healthy again. */
+  readonly mutedUntil: number | undefined
+  /** When the primary destination was last scanned successfully, in ms since 1970. */
+  readonly scannedAt: number | undefined
+  /** The backup to restore for each open finding, by finding ID. */
+  readonly held: ReadonlyMap<string, Backup>
+}
+
+export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
+
+/** Adds the node, the power state, the mute and the held backups to each service. Sends no requests. */
+export function serviceViews<Row extends ServiceRow>(
+  autopilot: Autopilot,
+  rows: readonly Row[],
+  cluster: ClusterSnapshot,
+): ServiceView<Row>[] {
+  const {catalog, settings, state} = autopilot
+  const services = new Map(settings.services.map((service) => [service.name, service]))
+  const knownGuests = state.guests(settings.file)
+  const mutes = state.messages.mutes()
+  return rows.flatMap((row) => {
+    const service = services.get(row.name)
+    if (service === undefined) return []
+    const known = knownGuests.find((guest) => !guest.isGone && (guest.listedAs ?? guest.service) === row.name)
+    const clusterGuest = findGuest(service, cluster.facts?.guests ?? [], known)
+    const node = isInCluster(service) ? (clusterGuest ?? known)?.node : (serviceHost(service) ?? THIS_MACHINE)
+    const hasHolds = row.findings?.some(({heldRuns}) => heldRuns !== undefined) === true
+    const held = hasHolds ? heldBackups(autopilot, service) : []
+    return {
+      ...row,
+      node,
+      isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
+      clusterGuest,
+      power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),
+      mutedUntil: mutes.get(row.name),
+      scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
+      held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
+    }
+  })
+}
+
+function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {
+  if (!isInCluster(service)) return undefined
+  const [type, selector] = guestSelector(service)
+  // The cluster omits the names of guests on an offline node, so the recorded VMID is the fallback.
+  const named = guestsCalled(guests, selector).find((guest) => guest.type === type)
+  return named ?? guests.find(({vmid}) => vmid === known?.vmid)
+}
+
+/** Returns the power state from the newest evidence: the list of guests, a passed health check, or a start or stop run. */
+function powerOf(
+  {state}: Autopilot,
+  {checkedAt, health, name}: ServiceRow,
+  guest: Guest | undefined,
+  clusterReadAt: number,
+): ServiceContext['power'] {
+  const evidence: {readonly power: ServiceContext['power']; readonly at: number}[] = []
+  if (guest !== undefined) {
+    const power = guest.status === 'running' || guest.status === 'stopped' ? guest.status : undefined
+    evidence.push({power, at: clusterReadAt - GUEST_LIST_LAG_MS})
+  } else if (health === 'up' && checkedAt !== undefined) {
+    evidence.push({power: 'running', at: Date.parse(checkedAt)})
+  }
+
+  for (const kind of ['start', 'stop'] as const) {
+    const {endedAt = 0, outcome} = state.lastStep(name, kind) ?? {}
+    if (outcome === 'ok') evidence.push({power: kind === 'start' ? 'running' : 'stopped', at: endedAt})
+  }
+
+  const power = evidence.sort((a, b) => b.at - a.at)[0]?.power
+  // A service that is down may have crashed since its last start.
+  return power === 'running' && guest === undefined && health === 'down' ? undefined : power
+}

@@ -27,23 +27,26 @@ export interface Pages {
 interface Planned {
   readonly action: Action
   readonly plan: ActionPlan
-  /** Equal for two plans only if they do the same. */
+  /** A hash that is equal for two plans only if they have the same effect. */
   readonly digest: string
 }
 
 const MAX_REMEMBERED = 100
-const WRONG_NAME = 'Nothing was started, because the name was wrong.'
+const WRONG_NAME = 'Nothing was started, because the name was wrong. Type the name exactly as shown.'
 const CHANGED_PLAN =
   'Nothing was started, because the plan changed after it was shown. Review the plan above and confirm again.'
 
 /**
- * Adds a page for each action: GET shows its plan, and POST starts it. The form sends the digest of the plan that it showed. If
- * the submitted values now lead to a different plan, nothing is started, and that plan is shown with status 409.
+ * Adds a page for each action: GET shows the action's plan, and POST starts the action. The form submits the digest of
+ * the plan that the user saw. If the plan has changed since then, the server starts nothing and shows the new plan with
+ * status 409.
  */
 export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void {
   const {show, showError, site} = pages
   const {access, actions} = site
-  /** The page that each recently confirmed form led to. A second click goes there too, although the run has changed the plan. */
+  /**
+   * Maps each recent form submission to its redirect URL, so that a double click opens the same run instead of failing.
+   */
   const started = new Map<string, string>()
 
   const planned = async (c: Context, chosen: Readonly<Record<string, string>>): Promise<Result<Planned, Failure>> => {
@@ -96,9 +99,13 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
 
 const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')
 
-/** Covers the plan and the service that it acts on. The hash is keyed, because the settings of a service can contain secrets. */
+/**
+ * Hashes a plan together with the settings of its service. The hash is an HMAC, because the settings can contain
+ * secrets.
+ */
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {
-  // Figures in warnings, such as the free memory of a node, change all the time and would make a confirmation impossible.
+  // The digest ignores numbers in warnings, such as a node's free memory. They change constantly, so no plan could be
+  // confirmed.
   const warnings = plan.warnings?.map((warning) => warning.replaceAll(/[\d.]+/g, ''))
   const content = JSON.stringify([service, plan.text, plan.command, plan.answer, warnings])
   return createHmac('sha256', key).update(`plan ${content}`).digest('base64url')

@@ -14,7 +14,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
 
-/** Adds the pages with the files of a backup, and their downloads. */
+/** Adds the routes for browsing and downloading the files in a backup. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
   const browser = new FolderBrowser()
   const chosen = (
@@ -25,7 +25,9 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
     if (!hasFiles(autopilot, service.name))
-      return failAsync('not-supported', `backups of ${name} contain disks`, {hint: 'Restore a copy to look into it'})
+      return failAsync('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
+        hint: 'To access the files, restore the backup as a new guest',
+      })
     const choice = defined({id: c.req.query('backup')})
     return chooseBackup(fresh, service, choice).map((backup) => ({service, backup}))
   }
@@ -44,12 +46,13 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
   app.get('/services/:name/download', async (c) => {
     const fresh = autopilot.anew()
-    const made = await chosen(c, fresh).andThen(({backup, service}) =>
+    const prepared = await chosen(c, fresh).andThen(({backup, service}) =>
       download(fresh, service, backup, c.req.query('path') ?? ''),
     )
-    return made.match(
+    return prepared.match(
       ({content, name, sizeBytes}) => {
-        // The server would end the response normally after an early error, and the download would look complete.
+        // Abort the connection on a read error. Otherwise the response would end normally, and a truncated download
+        // would look complete.
         content.once('error', () => (c.env as Partial<HttpBindings> | undefined)?.outgoing?.destroy())
         c.header('Content-Type', 'application/octet-stream')
         c.header('Content-Disposition', attachment(name))
@@ -67,7 +70,7 @@ export function hasFiles({drivers, settings}: Autopilot, name: string): boolean 
   return service !== undefined && drivers.source(service).capabilities.hasFiles
 }
 
-/** Returns the header that names a download. The plain name is for old browsers. */
+/** Returns the Content-Disposition header for a download. The ASCII file name is a fallback for old browsers. */
 export function attachment(name: string): string {
   const plain = name.replaceAll(/[^\w. -]/g, '_')
   const encoded = encodeURIComponent(name).replaceAll(

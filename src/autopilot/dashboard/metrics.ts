@@ -8,12 +8,12 @@ import {Outbox} from '../channels/outbox.js'
 
 const DAY_SECONDS = 86_400
 const ALL = -1
-/** Time to wait for the cluster. Prometheus gives up after 10 seconds by default. */
+/** How long a scrape waits for the cluster. Prometheus times out after 10 seconds by default. */
 const MAX_WAIT_MS = 5000
 const SEVERITIES = ['problem', 'notice'] as const
 const OUTCOMES = ['ok', 'failed', 'open'] as const
-/** Default metrics that are omitted, because they are gauges with names of counters (`_total`). */
-const MISNAMED = ['handles', 'requests', 'resources'].map((what) => `nodejs_active_${what}_total`)
+/** Default Node.js metrics to omit. They are gauges, but Prometheus reserves their suffix `_total` for counters. */
+const MISNAMED = ['handles', 'requests', 'resources'].map((kind) => `nodejs_active_${kind}_total`)
 
 /** The metrics of the autopilot, without the prefix `homelab_`. `docs/reference/metrics.md` is generated from this list. */
 export const GAUGES = [
@@ -64,7 +64,10 @@ type GaugeName = (typeof GAUGES)[number]['name']
 type Labels = Readonly<Record<string, string>>
 type Sample = readonly [Labels, number | undefined]
 
-/** Provides the recorded state for Prometheus. Ages are given as timestamps, e.g. `time() - homelab_backup_timestamp_seconds`. */
+/**
+ * Exports the recorded state as Prometheus metrics. Times are timestamps, so query an age as `time() -
+ * homelab_backup_timestamp_seconds`.
+ */
 export class Metrics {
   readonly #process = new Registry()
 
@@ -82,7 +85,7 @@ export class Metrics {
   }
 
   async text(): Promise<string> {
-    // Uses a new registry for each request, so that services that were removed have no values.
+    // Use a new registry for each scrape, so that removed services disappear from the metrics.
     const registry = new Registry()
     const samples = await this.samples()
     for (const {help, labelNames, name} of GAUGES) {
@@ -101,9 +104,9 @@ export class Metrics {
       labels: {service: row.name},
       problems: row.findings?.filter(({severity}) => severity === 'problem') ?? [],
     }))
-    const storages = ((await this.cluster.latest(MAX_WAIT_MS)).facts?.storages ?? []).map((one) => ({
-      ...one,
-      labels: {storage: one.storage, node: one.shared ? '' : one.node},
+    const storages = ((await this.cluster.latest(MAX_WAIT_MS)).facts?.storages ?? []).map((storage) => ({
+      ...storage,
+      labels: {storage: storage.storage, node: storage.shared ? '' : storage.node},
     }))
     const runs = runHistory(this.autopilot.state, ALL)
     const waiting = this.autopilot.part(Outbox).waiting()

@@ -3,19 +3,19 @@ import type {ContentfulStatusCode} from 'hono/utils/http-status'
 
 import {exitCodeOf, failureDocument, type Failure} from '../../domain/failure.js'
 
-/** HTTP status for each exit code; 500 for all others. */
+/** Maps the exit code of a failure to an HTTP status. All other exit codes map to 500. */
 const STATUS: Readonly<Record<number, ContentfulStatusCode>> = {2: 400, 4: 403, 5: 404, 6: 409, 8: 400}
 
 export function statusOf(failed: Failure): ContentfulStatusCode {
   return failed.kind === 'authentication' ? 401 : (STATUS[exitCodeOf(failed)] ?? 500)
 }
 
-/** True if a request is for a browser instead of an API client. */
+/** True if a request expects an HTML page rather than JSON or metrics. */
 export function isPage(c: Context): boolean {
   return !c.req.path.startsWith('/api/') && c.req.path !== '/metrics'
 }
 
-/** Returns a failure as the same JSON that commands print, or as plain text. */
+/** Responds with a failure: as JSON in the format of `--json` for API requests, and as plain text otherwise. */
 export function refuse(c: Context, failed: Failure): Response {
   const {hint, message} = failed
   const status = statusOf(failed)

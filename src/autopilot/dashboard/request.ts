@@ -6,16 +6,16 @@ import type {Range} from './data/facts.js'
 const MAX_BYTES = 64 * 1024
 
 /**
- * Reads the complete request before any route sees it. A request that cannot be read, such as an aborted upload, is the client's
- * error: it gets status 400 (413 if it is too large) and is not logged, so that nobody can fill the log without a token.
+ * Reads the complete request body before any route runs. An unreadable body, such as an aborted upload, gets status
+ * 400, and an oversized body gets 413. Neither is logged, so that unauthenticated clients cannot fill the log.
  */
 export function receive(): MiddlewareHandler {
-  const limit = bodyLimit({maxSize: MAX_BYTES, onError: (c) => c.text('the request is too large', 413)})
+  const limit = bodyLimit({maxSize: MAX_BYTES, onError: (c) => c.text('the request body is larger than 64 KiB', 413)})
   return async (c, next) => {
     try {
       const tooLarge = await limit(c, async () => {})
       if (tooLarge) return tooLarge
-      // Hono caches the body, so later reads cannot fail.
+      // Hono caches the request body, so reading the body again in a route cannot fail.
       await c.req.arrayBuffer()
     } catch {
       return c.text('the request is malformed or incomplete', 400)
@@ -25,7 +25,7 @@ export function receive(): MiddlewareHandler {
   }
 }
 
-/** Returns the text fields of a submitted form. A body that is not a valid form has none. */
+/** Returns the text fields of a submitted form, or no fields if the body is not a valid form. */
 export async function formOf(c: Context): Promise<Readonly<Record<string, string>>> {
   const fields = Object.entries(await c.req.parseBody().catch(() => ({})))
   return Object.fromEntries(fields.filter((field): field is [string, string] => typeof field[1] === 'string'))

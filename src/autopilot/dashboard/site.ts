@@ -3,52 +3,60 @@ import type {Failure} from '../../domain/failure.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Credentials} from './access/scopes.js'
 
-/** Everything that the dashboard needs in addition to the autopilot. */
+/** The callbacks, assets and access settings that the `serve` command passes to the dashboard. */
 export interface Site {
-  /** Starts a run in the background, and returns its id. */
+  /** Starts a run in the background, and returns the run's ID. */
   readonly start: (kind: string, services: readonly string[]) => Result<string, Failure>
-  /** What can be done with a service, by the last part of its address. */
+  /** The actions that users can run on a service, by the last segment of their URL. */
   readonly actions: Readonly<Record<string, Action>>
-  /** Called with internal errors, which are not shown to visitors. */
+  /** Receives internal errors. The dashboard never shows their details to users. */
   readonly onError: (error: Error) => void
   /** Script and style sheet for the browser. */
   readonly assets: Readonly<Record<'script' | 'style', string>>
   readonly access: Access
 }
 
-/** Settings that restrict the access to the dashboard. */
+/** Settings that restrict access to the dashboard. */
 export interface Access {
   readonly credentials: Credentials
-  /** Host names and addresses of the server. The first one is the address that it listens on. */
+  /** Host names and IP addresses that requests may use. The first entry is the address that the server listens on. */
   readonly hosts: readonly string[]
-  /** True if nothing can be started or changed. */
+  /** True if the dashboard refuses all actions and downloads. */
   readonly isReadOnly?: boolean
 }
 
-/** Something that can be done with a service. Visitors see its plan before it begins. */
+/** An operation that users can run on a service, such as a backup. Users review its plan before it starts. */
 export interface Action {
-  /** Text of the button: `Back up`. */
+  /** Text of the action's button, such as `Back up`. */
   readonly label: string
   /** True if the action replaces data or interrupts the service. Its buttons are red. */
   readonly isDestructive?: boolean
   fits(service: ServiceSettings): boolean
-  /** @param chosen the values of its fields; those that are missing have defaults */
+  /**
+   * Checks and describes the action without changing anything.
+   * @param chosen the values of the form fields; missing fields use their defaults
+   */
   plan(service: ServiceSettings, chosen: Readonly<Record<string, string>>): Promise<Result<ActionPlan, Failure>>
 }
 
 export interface ActionPlan {
-  /** What it will do, as the command says it. A confirmation is refused if this text or `command` has changed. */
+  /**
+   * Describes the effect of the action, like `--dry-run`. The server refuses a confirmation if this text or `command`
+   * has changed.
+   */
   readonly text: string
   /** Overrides the action's label on the confirmation button. */
   readonly label?: string
   readonly warnings?: readonly string[]
-  /** The command that does the same. */
+  /** The equivalent command line. */
   readonly command: string
-  /** What a visitor can choose. */
+  /** The form fields that the user can change. */
   readonly fields?: readonly Field[]
-  /** The name that has to be typed first, because data is lost. */
+  /** The name that the user must type to confirm an action that overwrites data. */
   readonly answer?: string
-  /** Begins it in the background. Returns its run, or undefined if it is done already. */
+  /**
+   * Starts the action in the background. Returns the ID of its run, or undefined if the action finished immediately.
+   */
   begin(): Result<string | undefined, Failure>
 }
 
@@ -56,6 +64,6 @@ export interface Field {
   readonly name: string
   readonly label: string
   readonly value: string
-  /** Values and their texts; absent if anything can be typed. */
+  /** The options of a drop-down list, as pairs of value and label. Absent for a text field. */
   readonly options?: readonly (readonly [value: string, text: string])[]
 }

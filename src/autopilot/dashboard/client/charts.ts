@@ -1,40 +1,42 @@
 import uPlot from 'uplot'
 
-interface Answer {
+interface ServiceResponse {
   readonly history: {readonly responses: readonly {readonly time: number; readonly responseMs: number}[]}
 }
 
 const HEIGHT = 200
 
-/** Manages the charts of a page. */
+/** Draws and updates the interactive response time charts of a page. */
 export class Charts {
   readonly #drawn = new WeakMap<Element, uPlot>()
 
   /** Draws the charts, or updates existing ones. */
   async show(): Promise<void> {
-    // Text on a canvas is not redrawn when its font has been loaded, so the font is loaded first.
+    // Wait for the web font, because a canvas does not redraw its text when a font finishes loading.
     await document.fonts.ready
-    const places = document.querySelectorAll<HTMLElement>('[data-chart]')
-    await Promise.all([...places].map((place) => this.renew(place)))
+    const containers = document.querySelectorAll<HTMLElement>('[data-chart]')
+    await Promise.all([...containers].map((container) => this.refresh(container)))
   }
 
-  private async renew(place: HTMLElement): Promise<void> {
-    const answer = await fetch(place.dataset['chart'] ?? '').catch(() => undefined)
-    if (answer?.ok !== true) return
-    const data = withGaps(((await answer.json()) as Answer).history.responses)
-    const known = this.#drawn.get(place)
-    if (known === undefined) this.#drawn.set(place, draw(place, data, place.dataset['zone'] ?? 'UTC'))
+  private async refresh(container: HTMLElement): Promise<void> {
+    const response = await fetch(container.dataset['chart'] ?? '').catch(() => undefined)
+    if (response?.ok !== true) return
+    const data = withGaps(((await response.json()) as ServiceResponse).history.responses)
+    const known = this.#drawn.get(container)
+    if (known === undefined) this.#drawn.set(container, draw(container, data, container.dataset['zone'] ?? 'UTC'))
     else known.setData(data)
   }
 }
 
-/** Adds empty values where responses are missing, so that the line has a gap there. */
-function withGaps(responses: Answer['history']['responses']): uPlot.AlignedData {
+/**
+ * Inserts null values where response times are missing, so that the chart shows a gap instead of connecting the points.
+ */
+function withGaps(responses: ServiceResponse['history']['responses']): uPlot.AlignedData {
   const times = responses.map(({time}) => time / 1000)
-  const step = Math.min(...times.slice(1).map((time, at) => time - (times[at] ?? 0)))
+  const step = Math.min(...times.slice(1).map((time, index) => time - (times[index] ?? 0)))
   const [x, y]: [number[], (number | null)[]] = [[], []]
-  for (const [at, {responseMs}] of responses.entries()) {
-    const [time = 0, before = time] = [times[at], times[at - 1]]
+  for (const [index, {responseMs}] of responses.entries()) {
+    const [time = 0, before = time] = [times[index], times[index - 1]]
     if (time - before > step * 1.5) {
       x.push(before + step)
       y.push(null)
@@ -49,23 +51,23 @@ function withGaps(responses: Answer['history']['responses']): uPlot.AlignedData 
 
 const DAY_SECONDS = 86_400
 
-function draw(place: HTMLElement, data: uPlot.AlignedData, timeZone: string): uPlot {
-  const css = (name: string) => () => getComputedStyle(place).getPropertyValue(name)
+function draw(container: HTMLElement, data: uPlot.AlignedData, timeZone: string): uPlot {
+  const css = (name: string) => () => getComputedStyle(container).getPropertyValue(name)
   const clock = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', {timeZone, ...options})
   const [day, hour] = [clock({day: 'numeric', month: 'short'}), clock({hour: '2-digit', minute: '2-digit'})]
-  const whole = clock({dateStyle: 'medium', timeStyle: 'short'})
+  const dateAndTime = clock({dateStyle: 'medium', timeStyle: 'short'})
   const axis: uPlot.Axis = {
     stroke: css('--muted'),
     grid: {stroke: css('--line'), width: 1},
     ticks: {show: false},
-    font: `12px ${getComputedStyle(place).fontFamily}`,
+    font: `12px ${getComputedStyle(container).fontFamily}`,
   }
-  place.replaceChildren()
-  const output = place.closest('figure')?.querySelector('output')
+  container.replaceChildren()
+  const output = container.closest('figure')?.querySelector('output')
   const summary = output?.textContent ?? ''
   const chart = new uPlot(
     {
-      width: place.clientWidth,
+      width: container.clientWidth,
       height: HEIGHT,
       tzDate: (time) => uPlot.tzDate(new Date(time * 1000), timeZone),
       legend: {show: false},
@@ -76,12 +78,14 @@ function draw(place: HTMLElement, data: uPlot.AlignedData, timeZone: string): uP
           ({cursor: {idx}, data: [times, values]}) => {
             const [time, value] = [times[idx ?? -1], values?.[idx ?? -1]]
             const text =
-              time === undefined || typeof value !== 'number' ? summary : `${whole.format(time * 1000)}: ${value} ms`
+              time === undefined || typeof value !== 'number'
+                ? summary
+                : `${dateAndTime.format(time * 1000)}: ${value} ms`
             if (output) output.textContent = text
           },
         ],
       },
-      scales: {y: {range: (_, __, most) => [0, Math.max(most * 1.1, 1)]}},
+      scales: {y: {range: (_, __, max) => [0, Math.max(max * 1.1, 1)]}},
       axes: [
         {
           ...axis,
@@ -98,9 +102,9 @@ function draw(place: HTMLElement, data: uPlot.AlignedData, timeZone: string): uP
       series: [{}, {stroke: css('--accent'), fill: css('--accent-soft'), width: 1.5, points: {show: false}}],
     },
     data,
-    place,
+    container,
   )
-  new ResizeObserver(() => chart.setSize({width: place.clientWidth, height: HEIGHT})).observe(place)
+  new ResizeObserver(() => chart.setSize({width: container.clientWidth, height: HEIGHT})).observe(container)
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => chart.redraw(false))
   return chart
 }

@@ -1,22 +1,27 @@
-/** Updates an element to match a new version of it. Equal parts are not touched, so that focus, selection and charts are kept. */
-export function patch(now: Node, next: Node): void {
-  if (now.isEqualNode(next)) return
-  if (!(now instanceof Element && next instanceof Element) || now.tagName !== next.tagName) {
-    now.parentNode?.replaceChild(next, now)
+/**
+ * Updates a DOM node to match a newer version. Unchanged nodes stay in place, which preserves focus, selection and
+ * charts.
+ */
+export function patch(current: Node, next: Node): void {
+  if (current.isEqualNode(next)) return
+  if (!(current instanceof Element && next instanceof Element) || current.tagName !== next.tagName) {
+    current.parentNode?.replaceChild(next, current)
     return
   }
 
-  // Details that the visitor has opened stay open.
-  for (const {name} of [...now.attributes]) if (name !== 'open' && !next.hasAttribute(name)) now.removeAttribute(name)
-  for (const {name, value} of next.attributes) if (now.getAttribute(name) !== value) now.setAttribute(name, value)
-  // The contents of a chart are drawn by a script, so they are not in the new version.
-  if (now.hasAttribute('data-chart')) return
+  // Keep the `open` attribute, so that a refresh does not collapse a `<details>` element that the user has expanded.
+  for (const {name} of [...current.attributes])
+    if (name !== 'open' && !next.hasAttribute(name)) current.removeAttribute(name)
+  for (const {name, value} of next.attributes)
+    if (current.getAttribute(name) !== value) current.setAttribute(name, value)
+  // Keep the children of a chart: the browser draws them, so the HTML from the server does not contain them.
+  if (current.hasAttribute('data-chart')) return
   const children = [...next.childNodes]
-  for (const [at, child] of children.entries()) {
-    const before = now.childNodes[at]
-    if (before === undefined) now.append(child)
+  for (const [index, child] of children.entries()) {
+    const before = current.childNodes[index]
+    if (before === undefined) current.append(child)
     else patch(before, child)
   }
 
-  while (now.childNodes.length > children.length) now.lastChild?.remove()
+  while (current.childNodes.length > children.length) current.lastChild?.remove()
 }

@@ -1,11 +1,14 @@
 import {patch} from './patch.js'
 
-/** Keystrokes within this time cause one request. */
+/** Debounce time for typing, so that several keystrokes cause only one request. */
 const PAUSE_MS = 150
 
 type Choice = HTMLInputElement | HTMLSelectElement
 
-/** Loads the matching plan whenever a choice in the form of an action changes. The form cannot be confirmed until it is shown. */
+/**
+ * Reloads the plan of an action whenever the user changes a form field. The confirm button is disabled until the new
+ * plan is shown.
+ */
 export function followChoices(form: HTMLFormElement): void {
   const choices = [...form.querySelectorAll<Choice>('[data-choice]')]
   const plan = form.querySelector<HTMLElement>('[data-plan]')!
@@ -29,13 +32,13 @@ export function followChoices(form: HTMLFormElement): void {
       return
     }
 
-    // This also enables the button, and keeps the name that was typed.
+    // Patching the plan enables the confirm button again, and preserves the service name that the user has typed.
     patch(plan, fresh)
     history.replaceState(null, '', url)
   }
 
   for (const choice of choices) choice.addEventListener('input', () => void update())
-  // The user may have changed a choice before this script was loaded.
+  // The user may have changed a form field before this script finished loading.
   if (choices.some((choice) => isChanged(choice))) void update()
 }
 

@@ -2,66 +2,72 @@ import {Charts} from './charts.js'
 import {patch} from './patch.js'
 import {followChoices} from './plan.js'
 
-/** Changes within this time are shown together. */
+/** Debounce time for server events, so that several changes cause only one page refresh. */
 const PAUSE_MS = 200
-/** The page is renewed at least this often, because it shows how long ago things happened. */
+/** The page refreshes at least this often, to keep ages such as "5m ago" current. */
 const MINUTE_MS = 60_000
-/** Pages that show work in progress are renewed this often. */
+/** Refresh interval for a page that shows work in progress. */
 const PROGRESS_MS = 2000
-/** The path below which the browser sends the session cookie. It is empty if a proxy adds a token to each request. */
+/**
+ * The URL prefix of this session, to which the session cookie is limited. Empty if a proxy adds a token to each
+ * request.
+ */
 const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 
-/** Updates the page when something has changed on the server. */
+/**
+ * Refreshes the page when the server reports a change, when the user edits the search form, and at regular intervals.
+ */
 function keepFresh(): void {
   const charts = new Charts()
   let timer: number | undefined
   let latestRequest = 0
-  const renew = async (): Promise<void> => {
+  const refresh = async (): Promise<void> => {
     timer = undefined
     const request = ++latestRequest
-    const answer = await fetch(location.href).catch(() => undefined)
-    // After the session has ended, the page must not keep showing an old status.
-    if (answer?.status === 401) location.reload()
-    if (answer?.ok !== true) return
-    const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html')
-    const [now, next] = [document.querySelector('main'), fresh.querySelector('main')]
-    if (now === null || next === null || request !== latestRequest) return
-    patch(now, next)
+    const response = await fetch(location.href).catch(() => undefined)
+    // If the session has ended, reload to show the login page instead of an outdated status.
+    if (response?.status === 401) location.reload()
+    if (response?.ok !== true) return
+    const fresh = new DOMParser().parseFromString(await response.text(), 'text/html')
+    const [current, next] = [document.querySelector('main'), fresh.querySelector('main')]
+    if (current === null || next === null || request !== latestRequest) return
+    patch(current, next)
     await charts.show()
   }
-  const renewSoon = (): void => {
-    if (!document.hidden) timer ??= setTimeout(() => void renew(), PAUSE_MS)
+  const refreshSoon = (): void => {
+    if (!document.hidden) timer ??= setTimeout(() => void refresh(), PAUSE_MS)
   }
 
   const events = new EventSource(`${SESSION}/api/v1/events`)
-  for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, renewSoon)
-  // Updates the page after each connection, as changes may have been missed before.
-  events.addEventListener('open', renewSoon)
-  // The server closes the stream when the session ends.
-  events.addEventListener('error', renewSoon)
-  document.addEventListener('visibilitychange', renewSoon)
+  for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, refreshSoon)
+  // Refresh after every reconnect, because the page may have missed events while it was disconnected.
+  events.addEventListener('open', refreshSoon)
+  // The server closes the event stream when the session ends. The refresh then leads to the login page.
+  events.addEventListener('error', refreshSoon)
+  document.addEventListener('visibilitychange', refreshSoon)
   document.addEventListener('input', ({target}) => {
     const form = target instanceof Element ? target.closest<HTMLFormElement>('form.filter') : null
     if (form === null) return
     const values = [...new FormData(form)].map(([name, value]) => [name, String(value)])
     history.replaceState(null, '', `?${new URLSearchParams(values)}`)
-    renewSoon()
+    refreshSoon()
   })
-  const renewLater = (): void => {
+  const refreshLater = (): void => {
     const pause = document.querySelector('[data-busy]') === null ? MINUTE_MS : PROGRESS_MS
     setTimeout(() => {
-      renewSoon()
-      renewLater()
+      refreshSoon()
+      refreshLater()
     }, pause)
   }
-  renewLater()
+  refreshLater()
   void charts.show()
 }
 
-// The page of an action is not refreshed automatically: its plan must not change between reading and confirming it.
+// An action page never refreshes automatically, because the plan must not change while the user is reviewing it.
 const action = document.querySelector<HTMLFormElement>('form.action')
 if (action === null) keepFresh()
 else followChoices(action)
 
-// The login page reads this. It comes last, because it throws in browsers that block storage.
+// The login page uses the stored session path to resume the session. This line is last, because it throws if the
+// browser blocks storage.
 localStorage.setItem('session', SESSION)

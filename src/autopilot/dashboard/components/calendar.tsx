@@ -8,7 +8,7 @@ const LABELS: Readonly<Record<DayState, string>> = {
   missing: 'missing',
   damaged: 'damaged',
   expired: 'expired',
-  none: 'none due',
+  none: 'not due',
 }
 const MONDAY = 1
 

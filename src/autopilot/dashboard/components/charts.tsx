@@ -5,7 +5,10 @@ import type {PageClock} from '../data/page-clock.js'
 import {percent} from './indicators.js'
 
 const HOUR_MS = 3_600_000
-/** Height of a successful hour, of 100. Outages are higher, so that they can be recognised without colours. */
+/**
+ * Height of a bar without failures, in percent. Bars with failures are taller, so that outages are visible without
+ * color.
+ */
 const LOW = 55
 const WIDTH = 5
 const GAP = 1
@@ -26,14 +29,14 @@ interface StripProps {
 }
 
 /**
- * Shows the checks of the last hours or days, the newest on the right. Bars are low for successful checks and high for failures.
- * If a clock is given, each bar has a tooltip with its time.
+ * Draws a bar for each recent hour or day of health checks, the newest on the right. Bars with failures are taller. If
+ * `clock` is given, each bar has a tooltip with its time.
  */
 export function UptimeStrip({cellMs, cells, clock, hours, to}: StripProps) {
   const end = to - (to % HOUR_MS) + HOUR_MS
   const start = end - cells * cellMs
-  const all = Array.from({length: cells}, (_, at): Cell => {
-    const from = start + at * cellMs
+  const all = Array.from({length: cells}, (_, index): Cell => {
+    const from = start + index * cellMs
     return {from, to: from + cellMs, checks: 0, failures: 0}
   })
   for (const {checks, failures, time} of hours) {
@@ -53,8 +56,8 @@ export function UptimeStrip({cellMs, cells, clock, hours, to}: StripProps) {
     >
       {clock === undefined
         ? merged(all).map(([kind, path]) => <path class={kind} d={path} />)
-        : all.map((cell, at) => (
-            <path class={kindOf(cell)} d={bar(kindOf(cell), at, WIDTH - GAP)}>
+        : all.map((cell, index) => (
+            <path class={kindOf(cell)} d={bar(kindOf(cell), index, WIDTH - GAP)}>
               <title>{`${clock.text(cell.from)}: ${textOf(cell)}`}</title>
             </path>
           ))}
@@ -62,7 +65,7 @@ export function UptimeStrip({cellMs, cells, clock, hours, to}: StripProps) {
   )
 }
 
-/** Shows each of the last checks, the newest on the right. */
+/** Draws a bar for each recent health check, the newest on the right. */
 export function LastChecks({checks, clock}: {readonly checks: ServiceHistory['last']; readonly clock: PageClock}) {
   const [first] = checks
   if (first === undefined) return <></>
@@ -78,10 +81,10 @@ export function LastChecks({checks, clock}: {readonly checks: ServiceHistory['la
         role="img"
         aria-label={text}
       >
-        {checks.map(({responseMs, time}, at) => {
+        {checks.map(({responseMs, time}, index) => {
           const kind = responseMs === undefined ? 'bad' : 'good'
           return (
-            <path class={kind} d={bar(kind, at, WIDTH - GAP)}>
+            <path class={kind} d={bar(kind, index, WIDTH - GAP)}>
               <title>{`${clock.text(time)}: ${responseMs === undefined ? 'failed' : `${responseMs} ms`}`}</title>
             </path>
           )
@@ -97,25 +100,28 @@ function kindOf({checks, failures}: Cell): Kind {
   return checks === 0 ? 'none' : failures === 0 ? 'good' : 'bad'
 }
 
-function bar(kind: Kind, at: number, width: number): string {
+function bar(kind: Kind, index: number, width: number): string {
   const height = kind === 'bad' ? 100 : kind === 'good' ? LOW : 8
-  return `M${at * WIDTH} 100v-${height}h${width}v${height}z`
+  return `M${index * WIDTH} 100v-${height}h${width}v${height}z`
 }
 
-/** Merges neighbouring equal bars, which the style sheet divides again. 200 services would otherwise need 10,000 elements. */
+/**
+ * Merges adjacent bars of the same kind into one SVG path, which keeps the page small. A CSS mask draws the gaps
+ * between the bars.
+ */
 function merged(cells: readonly Cell[]): [Kind, string][] {
   const paths = new Map<Kind, string>()
-  for (let at = 0, end = 0; at < cells.length; at = end) {
-    const kind = kindAt(cells, at)
+  for (let index = 0, end = 0; index < cells.length; index = end) {
+    const kind = kindAt(cells, index)
     while (end < cells.length && kindAt(cells, end) === kind) end++
-    paths.set(kind, (paths.get(kind) ?? '') + bar(kind, at, (end - at) * WIDTH))
+    paths.set(kind, (paths.get(kind) ?? '') + bar(kind, index, (end - index) * WIDTH))
   }
 
   return [...paths]
 }
 
-function kindAt(cells: readonly Cell[], at: number): Kind {
-  const cell = cells[at]
+function kindAt(cells: readonly Cell[], index: number): Kind {
+  const cell = cells[index]
   return cell === undefined ? 'none' : kindOf(cell)
 }
 
@@ -125,7 +131,7 @@ function textOf({checks, failures}: Cell): string {
 
 function summary(cells: readonly Cell[]): string {
   const [first] = cells
-  const span = first === undefined ? '' : formatDuration(((cells.at(-1)?.to ?? 0) - first.from) / 1000)
+  const span = first === undefined ? '' : formatDuration(((cells.index(-1)?.to ?? 0) - first.from) / 1000)
   const bad = cells.filter((cell) => kindOf(cell) === 'bad').length
   const size = first === undefined || first.to - first.from === HOUR_MS ? 'hour' : 'day'
   return `Last ${span}: ${bad === 0 ? 'no failures' : `failures in ${bad} ${size}${bad === 1 ? '' : 's'}`}`
@@ -139,8 +145,8 @@ interface Point {
 /** Returns an SVG path through the points. The line is interrupted where two points are more than `maxGap` apart. */
 export function linePath(points: readonly Point[], maxGap = Number.POSITIVE_INFINITY): string {
   return points
-    .map(({x, y}, at) => {
-      const before = points[at - 1]
+    .map(({x, y}, index) => {
+      const before = points[index - 1]
       const isStart = before === undefined || x - before.x > maxGap
       return `${isStart ? 'M' : 'L'}${x.toFixed(1)} ${y.toFixed(1)}`
     })

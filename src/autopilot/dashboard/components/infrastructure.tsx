@@ -19,8 +19,10 @@ interface InfrastructureProps {
 export function Infrastructure({cluster, rows}: InfrastructureProps) {
   const {facts, problem} = cluster
   const {nodes = [], storages = []} = facts ?? {}
-  // Healthy nodes and storages already have a tile.
-  const listed = rows.filter(({name, state}) => facts === undefined || state !== 'up' || !/^(node|storage) /.test(name))
+  // Nodes and healthy storages already have a tile.
+  const hasTile = ({name, state}: HealthRow): boolean =>
+    name.startsWith('node ') || (name.startsWith('storage ') && state === 'up')
+  const listed = rows.filter((row) => facts === undefined || !hasTile(row))
   const isEmpty = problem === undefined && listed.length + nodes.length === 0
   return (
     <section aria-labelledby="infrastructure" hidden={isEmpty}>

@@ -20,7 +20,7 @@ export interface PageProps {
 
 interface DocumentProps {
   readonly title: string
-  /** Elements for styles and scripts. */
+  /** The style and script elements for the document's `<head>`. */
   readonly head: Child
   readonly children?: Child
 }

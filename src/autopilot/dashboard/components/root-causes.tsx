@@ -1,6 +1,6 @@
 import type {PageClock} from '../data/page-clock.js'
 import type {RootCause} from '../data/root-causes.js'
-import {capitalized, State, TextWithCommands} from './indicators.js'
+import {State, TextWithCommands} from './indicators.js'
 import {ServiceLinks} from './links.js'
 
 export function RootCauses({causes, clock}: {readonly causes: readonly RootCause[]; readonly clock: PageClock}) {
@@ -10,7 +10,7 @@ export function RootCauses({causes, clock}: {readonly causes: readonly RootCause
       {causes.map(({affected, detail, isDown, since, title}) => (
         <li class={isDown ? 'bad' : 'warn'}>
           <State tone={isDown ? 'bad' : 'warn'}>
-            <TextWithCommands text={title.startsWith('node ') ? capitalized(title) : title} />
+            <TextWithCommands text={title} />
           </State>
           {detail !== undefined && (
             <p class="detail">

@@ -28,8 +28,8 @@ export interface ServiceTableProps {
   readonly nodes: readonly ClusterNode[]
   /** Names of the services whose problem is already shown as a root cause. */
   readonly explained: ReadonlySet<string>
-  /** Names of the copy destinations that are disconnected or unreachable. */
-  readonly offline: ReadonlySet<string>
+  /** The error of each copy destination that is disconnected or unreachable, by destination name. */
+  readonly offline: ReadonlyMap<string, string>
   /** Returns the hourly health check totals of a service since a time, in ms since 1970. */
   readonly hoursOf: (service: string, since: number) => readonly CheckedHour[]
   readonly clock: PageClock

@@ -1,7 +1,7 @@
 import {transferText, type TransferStatus} from '../../settings/transfer.js'
 import {Meter} from './indicators.js'
 
-/** Shows the progress of transfers. */
+/** Shows the progress of running backups, copies, restores and verifications. */
 export function TransferList({transfers}: {readonly transfers: readonly TransferStatus[]}) {
   if (transfers.length === 0) return <></>
   return (

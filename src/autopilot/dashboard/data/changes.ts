@@ -11,10 +11,10 @@ export type Change = StateChange | {readonly event: 'transfers'; readonly data: 
 
 const INTERVAL_MS = 1000
 const RECENT_RUNS = 20
-/** Values that change with every check. They are ignored when rows are compared, so that they cause no events. */
+/** Fields that change with every health check. Comparing rows ignores these fields, so that they trigger no events. */
 const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, uptime: 0}
 
-/** Notifies listeners of changes of the state, also of those by other processes. */
+/** Polls the state database and notifies listeners of changes, including changes made by other processes. */
 export class Changes {
   readonly #listeners = new Set<(changes: readonly Change[]) => void>()
   #timer: NodeJS.Timeout | undefined
@@ -31,8 +31,8 @@ export class Changes {
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: (changes: readonly Change[]) => void): () => void {
     if (this.#listeners.size === 0) {
-      this.news()
-      this.#timer = setInterval(() => this.look(), INTERVAL_MS)
+      this.changedRows()
+      this.#timer = setInterval(() => this.poll(), INTERVAL_MS)
     }
 
     this.#listeners.add(listener)
@@ -42,10 +42,10 @@ export class Changes {
     }
   }
 
-  private look(): void {
+  private poll(): void {
     try {
-      const news = [...this.news(), ...this.changedTransfers()]
-      if (news.length > 0) for (const listener of this.#listeners) listener(news)
+      const batch = [...this.changedRows(), ...this.changedTransfers()]
+      if (batch.length > 0) for (const listener of this.#listeners) listener(batch)
     } catch (error) {
       this.onError(error as Error)
     }
@@ -58,17 +58,19 @@ export class Changes {
     return this.#transfers === before ? [] : [{event: 'transfers', data}]
   }
 
-  private news(): Change[] {
+  private changedRows(): Change[] {
     const version = this.state.version()
     if (version === this.#version) return []
     this.#version = version
-    const now: StateChange[] = [
+    const current: StateChange[] = [
       ...this.facts.runs(RECENT_RUNS).map((data) => ({event: 'run', data}) as const),
       ...this.facts.services().map((data) => ({event: 'service', data}) as const),
     ]
     const before = this.#known
-    this.#known = new Map(now.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]))
-    return now.filter((change) => before.get(keyOf(change)) !== this.#known.get(keyOf(change)))
+    this.#known = new Map(
+      current.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]),
+    )
+    return current.filter((change) => before.get(keyOf(change)) !== this.#known.get(keyOf(change)))
   }
 }
 

@@ -25,11 +25,11 @@ import type {RemoteHost} from '../../programs/program.js'
 const MINUTE_MS = 60_000
 const HIDDEN = '(hidden)'
 
-/** Shows that a secret is set. */
+/** Replaces a secret with a placeholder, so that the page shows only whether the secret is set. */
 const hidden = (secret: unknown): string | undefined => (secret === undefined ? undefined : HIDDEN)
 const time = (ms: number): string => formatDuration(ms / 1000)
 
-/** Returns the settings as YAML, without those that are not set. */
+/** Returns the settings as YAML. Unset settings are omitted. */
 export function configurationText(settings: AutopilotSettings): string {
   const document = new Document(configurationOf(settings), {aliasDuplicateObjects: false, keepUndefined: false})
   visit(document, {
@@ -42,16 +42,18 @@ export function configurationText(settings: AutopilotSettings): string {
 }
 
 /**
- * Fails the type check if a destructuring has left a setting out. Each setting must be shown or hidden explicitly: a new one can
- * neither be missing from the page nor reveal a secret by default.
+ * Fails the type check if a destructuring omits a setting. Every new setting must therefore be shown or hidden
+ * explicitly, and cannot leak a secret by default.
  */
 function assertComplete(_rest: Readonly<Record<string, never>>): void {}
 
-/** Converts the settings to the keys of the config file, without secrets, URLs of channels and arguments of commands. */
+/**
+ * Converts the settings to the structure of the config file. Omits secrets, notification URLs and command arguments.
+ */
 function configurationOf(settings: AutopilotSettings): object {
   const {backup, channels, context, cooldownMs, copies, dashboardUrl, drills, environment, ...more} = settings
   const {except, guests, heartbeat, login, monitoring, programMs, restoreTests, services, ...others} = more
-  // The page shows the file name and the warnings above the settings.
+  // The YAML omits the file name and the warnings, because the configuration page shows them separately.
   const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...exports} = others
   const {
     approved: _approved,
@@ -82,7 +84,7 @@ function configurationOf(settings: AutopilotSettings): object {
       restore_testing: restoreTestsOf(restoreTests),
     },
     monitoring: {...monitoringOf(monitoring), alert_cooldown: time(cooldownMs)},
-    // The path of a heartbeat URL is its key.
+    // Hide the path of the heartbeat URL, because the path is a secret token.
     heartbeat: heartbeat && `${URL.parse(heartbeat)?.origin ?? ''}/${HIDDEN}`,
     dashboard: dashboardUrl && {url: withoutLogin(dashboardUrl)},
     deploy,
@@ -185,7 +187,8 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
 }
 
 function monitoringOf(monitoring: MonitoringSettings): object {
-  // `cluster` has no key in the config file, and the checks are shown with their services.
+  // The monitoring section omits `cluster`, which has no config key, and the health checks, which appear under their
+  // services.
   const {cluster: _cluster, services: _services, ...shown} = monitoring
   const {failureThreshold, intervalMs, maintenance, successThreshold, uplink, ...rest} = shown
   assertComplete(rest)

@@ -46,11 +46,16 @@ export function destinationSummaries(autopilot: Autopilot): DestinationSummary[]
   return [...summaries.values()]
 }
 
-/** Returns the names of the copy destinations that were disconnected or unreachable at their latest scan. */
-export function offlineDestinations({catalog, settings}: Autopilot): Set<string> {
+/** Returns the error of each copy destination that was disconnected or unreachable at its latest scan, by destination name. */
+export function offlineDestinations({catalog, settings}: Autopilot): Map<string, string> {
+  const offline = new Map<string, string>()
   const backedUp = settings.services.filter(({backup}) => backup)
-  const offline = copyTargets(settings, backedUp).filter((target) => catalog.scan(target)?.failure?.isOffline === true)
-  return new Set(offline.map(({destination}) => destination.name))
+  for (const target of copyTargets(settings, backedUp)) {
+    const {failure} = catalog.scan(target) ?? {}
+    if (failure?.isOffline === true) offline.set(target.destination.name, failure.message)
+  }
+
+  return offline
 }
 
 function emptySummary({destination, service}: Target, newest: Receipt | undefined): DestinationSummary {

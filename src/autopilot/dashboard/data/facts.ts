@@ -24,11 +24,11 @@ const MONTH_MS = 30 * DAY_MS
 
 /** The state of a service, as printed by `autopilot status` and `autopilot check`. */
 export interface ServiceRow extends ServiceStatus, Pick<HealthRow, 'cause' | 'responseMs' | 'uptime'> {
-  /** When the service changed to its present health. */
+  /** When the service entered its current health state, as an ISO 8601 time. */
   readonly since?: string
-  /** The run that is working on the service now. */
+  /** ID of the run that is currently working on the service. */
   readonly run?: string
-  /** What did not work the last time. */
+  /** The service's latest backup, update or restore test, if that run failed. */
   readonly failure?: LastFailure
 }
 
@@ -44,11 +44,14 @@ export interface BackupRow {
   readonly time: string
   readonly sizeBytes: number
   readonly state: string
-  /** IDs of the findings that hold the backup, or `baseline`. */
+  /**
+   * IDs of the findings that protect the backup from retention. `baseline` means that the backup is kept to detect a
+   * slow data loss.
+   */
   readonly heldBy?: readonly string[]
 }
 
-/** The time ranges that charts offer, and the length of their intervals. */
+/** The time ranges that the health charts offer. `cellMs` is the time that one bar covers. */
 export const RANGES = {
   '48h': {label: '48 hours', ms: 48 * HOUR_MS, cellMs: HOUR_MS},
   '90d': {label: '90 days', ms: 90 * DAY_MS, cellMs: DAY_MS},
@@ -59,11 +62,14 @@ export interface ServiceHistory {
   readonly range: Range
   readonly from: string
   readonly to: string
-  /** Numbers of checks and failures per hour. */
+  /** Number of health checks and failures per hour. */
   readonly checks: readonly CheckedHour[]
-  /** The last single checks, if it has response times. Without one, a check has failed. */
+  /**
+   * The most recent health checks. A check without a response time has failed. Empty if the service has no response
+   * times at all.
+   */
   readonly last: readonly {readonly time: number; readonly responseMs?: number}[]
-  /** Average response times per interval. */
+  /** Average response time for each interval of the chart. */
   readonly responses: readonly {readonly time: number; readonly responseMs: number}[]
 }
 
@@ -71,7 +77,10 @@ export interface ServiceDetails extends ServiceRow {
   readonly backups: readonly BackupRow[]
   readonly runs: readonly (StepRow & Pick<RunRow, 'kind' | 'run'>)[]
   readonly history: ServiceHistory
-  /** Until when nothing is reported about it; empty: until it works again. */
+  /**
+   * When alerts about a muted service resume, as an ISO 8601 time. Empty if they resume once the service is healthy
+   * again.
+   */
   readonly muted?: string
 }
 
@@ -81,30 +90,33 @@ export interface RunDetails extends RunRow {
   readonly steps: readonly StepRow[]
 }
 
-/** Something that is done on a schedule. */
+/** The next run of a scheduled job, such as a backup or a restore test. */
 export interface ScheduledJob {
   readonly name: string
-  /** ms since 1970 */
+  /** When the job is due, in ms since 1970. */
   readonly at: number
 }
 
 const MAX_RUNS = 50
 const SERVICE_RUNS = 5
-/** Three hours at the usual interval. */
+/** Number of individual health checks in the chart: three hours at the default interval. */
 const LAST_CHECKS = 180
 const RESPONSE_STEP_MS = 5 * MINUTE_MS
 
-/** Reads the recorded state for the pages, the API and the metrics, in the same format as the commands print it. */
+/**
+ * Reads the recorded state for the pages, the API and the metrics, in the same format as the JSON output of the
+ * commands.
+ */
 export class Facts {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Returns the services, starting with those that need attention.
+   * Returns the status of the services, those that need attention first.
    * @param name return only this service
    */
   services(name?: string): ServiceRow[] {
     const {catalog, state, timing} = this.autopilot
-    const services = this.autopilot.settings.services.filter((one) => name === undefined || one.name === name)
+    const services = this.autopilot.settings.services.filter((service) => name === undefined || service.name === name)
     const settings = {...this.autopilot.settings, services}
     const checked = this.health()
     const rows = new Map(healthRows([...checked.values()], this.uptime()).map((row) => [row.name, row]))
@@ -114,12 +126,13 @@ export class Facts {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
         const outside = rows.get(monitored('external', status.name).name)
-        // While a run is in progress, only the health check can tell a problem.
+        // A service that a run is working on shows only health problems, because the run may be fixing the other
+        // problems.
         const own = run === undefined ? status.problem : checked.get(status.name)?.problem
         const problem =
           own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
         const {problem: _, ...rest} = status
-        const service = services.find((one) => one.name === status.name)
+        const service = services.find((candidate) => candidate.name === status.name)
         const failed = status.problem !== undefined && run === undefined && service && failedStep(state, service)
         const failure = failed ? failureOf(failed) : undefined
         return {...rest, ...defined({problem, failure, since, responseMs, uptime, cause, run})}
@@ -127,11 +140,11 @@ export class Facts {
       .sort((a, b) => urgency(b) - urgency(a))
   }
 
-  /** Returns the health of everything that is not a service: nodes, storages, connections and channels. */
+  /** Returns the health of nodes, storages, connections and notification channels. */
   infrastructure(): HealthRow[] {
     const {state} = this.autopilot
-    const others = [...this.health().values()].filter((one) => !isOfService(one))
-    // Problems that are found in other ways than by checks.
+    const others = [...this.health().values()].filter((item) => !isOfService(item))
+    // Failed notification channels and `doctor` findings are recorded as open alerts, not as health check results.
     const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
     const problems = found.map(({name, turns}): HealthRow => {
       const {at = 0, text} = turns.at(-1) ?? {}
@@ -179,11 +192,11 @@ export class Facts {
     })
   }
 
-  /** Returns what is done next, the earliest first. */
+  /** Returns the next run of each scheduled job, the earliest first. */
   nextJobs(): ScheduledJob[] {
     const {backup, copies, restoreTests, services, timeZone, updates} = this.autopilot.settings
     const now = this.autopilot.timing.now()
-    const hasBackups = services.some((one) => one.backup)
+    const hasBackups = services.some((service) => service.backup)
     const jobs = [
       hasBackups && {name: 'backup', schedule: backup.schedule},
       hasBackups && restoreTests.schedule !== undefined && {name: 'restore test', schedule: restoreTests.schedule},
@@ -191,7 +204,7 @@ export class Facts {
         name: updates.mode === 'apply' ? 'update' : 'update check',
         schedule: updates.schedule,
       },
-      // Without a schedule, each backup is copied as soon as it is made.
+      // A copy destination without its own schedule receives each backup right after the backup is made.
       ...copies.map(({backup: {schedule}, name, schedule: own}) => ({
         name: `copy to ${name}`,
         schedule: own ?? schedule,
@@ -233,7 +246,7 @@ export class Facts {
     return currentHealth(health.last().values(), settings.monitoring, timing.now())
   }
 
-  /** Returns the uptime in the last 30 days. */
+  /** Returns the uptime of each monitored item in the last 30 days, as a fraction from 0 to 1. */
   private uptime(): Map<string, number> {
     const now = this.autopilot.timing.now()
     return this.autopilot.health.uptime(now - MONTH_MS, now)

@@ -1,5 +1,6 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import type {HealthRow} from '../../monitoring/health-rows.js'
+import {monitored} from '../../settings/monitored.js'
 import type {ServiceRow} from './facts.js'
 
 /** An outage of the infrastructure, or a problem that several services share. */
@@ -12,6 +13,8 @@ export interface RootCause {
   readonly isDown: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
+  /** Names of the affected services that have no more urgent problem of their own. */
+  readonly explained: readonly string[]
 }
 
 /** Describes the backup states that have no problem text of their own. */
@@ -20,37 +23,76 @@ const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'th
 /**
  * Returns the root causes of the current problems: outages first, and then the problems that several services share.
  * @param infrastructure the health of nodes, storages and connections
+ * @param offline the error of each offline copy destination, by destination name
  */
-export function rootCauses(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
+export function rootCauses(
+  services: readonly ServiceRow[],
+  infrastructure: readonly HealthRow[],
+  offline: ReadonlyMap<string, string>,
+): RootCause[] {
+  const causes = [...outages(services, infrastructure), ...offlineCopies(services, offline)]
+  const explained = new Set(causes.flatMap((cause) => cause.explained))
+  return [...causes, ...sharedProblems(services.filter(({name}) => !explained.has(name)))]
+}
+
+/** Returns the failed infrastructure, and the failed services that other services depend on. The widest outage comes first. */
+function outages(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
   const blamed = new Set(services.flatMap(({cause}) => cause ?? []))
   const failed = [
     ...infrastructure.filter(({cause, name, state}) => blamed.has(name) || (state === 'down' && cause === undefined)),
     ...services.filter(({name}) => blamed.has(name)).map((row) => ({...row, state: row.health})),
   ]
-  const outages = failed.map(({name, problem, since, state}) => ({
-    title: state === 'down' ? `${name} is down` : state === 'up' ? `${name} has just recovered` : `${name} is failing`,
-    detail: problem,
-    since,
-    isDown: state === 'down',
-    affected: services.filter(({cause}) => cause === name).map((row) => row.name),
-  }))
+  const causes = failed.map(({name, problem, since, state}) => {
+    const affected = services.filter(({cause}) => cause === name).map((row) => row.name)
+    return {
+      title: outageTitle(name, state),
+      detail: problem,
+      since,
+      isDown: state === 'down',
+      affected,
+      explained: affected,
+    }
+  })
+  return causes.sort((a, b) => b.affected.length - a.affected.length)
+}
 
-  const explained = new Set(outages.flatMap(({affected}) => affected))
+function outageTitle(name: string, state: string | undefined): string {
+  if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
+  // Service names have no spaces, and must keep their spelling.
+  const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
+  if (state === 'up') return `${subject} has just recovered`
+  return `${subject} is ${state === 'down' ? 'down' : 'failing'}`
+}
+
+/** Returns the offline copy destinations. A disk that is disconnected as planned is omitted while its copies are recent enough. */
+function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
+  return [...offline].flatMap(([destination, detail]) => {
+    const copyOf = ({copies}: ServiceRow) => copies?.find(({place, state}) => place === destination && state !== 'ok')
+    const affected = services.filter((row) => copyOf(row) !== undefined)
+    if (affected.length === 0) return []
+    return {
+      title: `Copy destination ${destination} is offline`,
+      detail,
+      isDown: false,
+      affected: affected.map(({name}) => name),
+      explained: affected.filter((row) => row.problem === copyOf(row)?.problem).map(({name}) => name),
+    }
+  })
+}
+
+function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
   const byProblem = new Map<string, ServiceRow[]>()
-  for (const row of services.filter(({name}) => !explained.has(name))) {
+  for (const row of services) {
     const problem = problemOf(row)
     if (problem !== undefined) byProblem.set(problem, [...(byProblem.get(problem) ?? []), row])
   }
 
-  const shared = [...byProblem].filter(([, rows]) => rows.length > 1)
-  return [
-    ...outages.sort((a, b) => b.affected.length - a.affected.length),
-    ...shared.map(([problem, rows]) => ({
-      title: `${rows.length} services: ${problem}`,
-      isDown: rows.some(({health}) => health === 'down'),
-      affected: rows.map(({name}) => name),
-    })),
-  ]
+  return [...byProblem].flatMap(([problem, rows]) => {
+    if (rows.length === 1) return []
+    const affected = rows.map(({name}) => name)
+    const isDown = rows.some(({health}) => health === 'down')
+    return {title: `${rows.length} services: ${problem}`, isDown, affected, explained: affected}
+  })
 }
 
 function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): string | undefined {

@@ -26,13 +26,16 @@ interface ActionProps {
   /** The last segment of the action's URL. */
   readonly name: string
   readonly plan: ActionPlan
-  /** Identifies the plan, so that the server starts no other. */
+  /** Hash of the plan. The form submits it, so that the server starts only the plan that the user saw. */
   readonly digest: string
-  /** Why the last confirmation was refused. */
+  /** Why the server refused the user's previous confirmation. */
   readonly refusal?: string | undefined
 }
 
-/** Shows the choices, the plan and the confirmation of an action in option form. `client/plan.ts` updates the plan when a choice changes. */
+/**
+ * Shows the options, the plan and the confirm button of an action. `client/plan.ts` updates the plan when an option
+ * changes.
+ */
 export function ActionPage({action, digest, name, plan, refusal, service}: ActionProps) {
   const {answer, fields = []} = plan
   const {isDestructive, label} = action

@@ -27,7 +27,7 @@ interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'o
 
 export function OverviewPage(props: OverviewProps) {
   const {clock, cluster, filter, infrastructure, next, services, transfers} = props
-  const causes = rootCauses(services, infrastructure)
+  const causes = rootCauses(services, infrastructure, props.offline)
   const findings = openFindings(services)
   const shown = filterServices(filter, services)
   const [tone, title] = headline(services, causes, findings.length)
@@ -67,7 +67,7 @@ export function OverviewPage(props: OverviewProps) {
           services={shown}
           isGrouped={filter.isGrouped}
           nodes={cluster.facts?.nodes ?? []}
-          explained={new Set(causes.flatMap(({affected}) => affected))}
+          explained={new Set(causes.flatMap(({explained}) => explained))}
         />
       )}
       {shown.length === 0 && services.length > 0 && <p class="quiet">No service matches the search.</p>}
@@ -111,9 +111,9 @@ function protectionSummary(services: readonly ServiceView[]): string {
   const tested = backedUp.filter(({restoreTest}) => restoreTest === 'ok').length
   const currentCopies = copies.filter((verdict) => verdict === 'ok').length
   return [
-    `${current}/${backedUp.length} backups verified`,
-    copies.length === 0 ? 'no copies' : `${currentCopies}/${copies.length} copies up to date`,
-    `${tested}/${backedUp.length} restores tested`,
+    `Backups ${current}/${backedUp.length}`,
+    copies.length === 0 ? 'No copies' : `Copies ${currentCopies}/${copies.length}`,
+    `Restore tests ${tested}/${backedUp.length}`,
   ].join(' · ')
 }
 

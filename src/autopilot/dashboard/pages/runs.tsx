@@ -137,14 +137,14 @@ export function RunPage({clock, run, transfers}: RunProps) {
   )
 }
 
-/** Says where something was restored. */
+/** Describes the guest or folder that a restore has created. */
 function restoreLocation({result = {}}: StepRow): string | undefined {
   const {name, node, target, vmid} = result
   if (typeof vmid === 'number') return `${String(name)} (${vmid}) on ${String(node)}`
   return typeof target === 'string' && target !== '/' ? `The restored files are in ${target}` : undefined
 }
 
-/** Says where a restore in place has moved the previous files, and how to put them back. */
+/** Returns the lines that say where an in-place restore moved the previous files, and how to undo the restore. */
 function undoLines({result = {}}: StepRow): string[] {
   const {summary, undoCommand} = result
   return undoCommand !== undefined && typeof summary === 'string' ? summary.split('\n').slice(1) : []

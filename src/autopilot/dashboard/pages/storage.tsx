@@ -58,7 +58,10 @@ export function StoragePage({clock, cluster, estimate}: StorageProps) {
   )
 }
 
-/** Shows the storage that backups need now, and after the retention has reached its maximum number of backups. */
+/**
+ * Shows the space that each service's backups need now, and once the retention policy keeps its maximum number of
+ * backups.
+ */
 function EstimateTable({recommendation, results}: StorageEstimate) {
   return (
     <>
@@ -102,7 +105,9 @@ const growth = ({daysLeft = Number.POSITIVE_INFINITY, totalBytes = 0, usedBytes 
 
 const DAY_SECONDS = 86_400
 const SHOWN_DAYS = 30
-/** The chart shows the last month, and a forecast of the same length. */
+/**
+ * Width of the storage chart in SVG units. The left half shows the last month, and the right half shows the forecast.
+ */
 const WIDTH = 600
 const HEIGHT = 100
 

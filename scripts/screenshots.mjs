@@ -20,6 +20,7 @@ const SESSION = [
   'homelab autopilot backup run dns proxy',
   'homelab autopilot restore-test dns',
 ]
+const TESTED_SERVICES = ['db', 'git', 'proxy', 'web']
 /** The eight ANSI colors. Bright colors use the same values. */
 const PALETTE = ['#8b949e', '#ff7b72', '#3fb950', '#d29922', '#58a6ff', '#bc8cff', '#39c5cf', '#e6edf3']
 
@@ -57,6 +58,8 @@ async function captureTerminal(browser) {
 
 async function captureDashboard(browser) {
   homelab('autopilot', 'backup', 'run')
+  homelab('autopilot', 'backup', 'copy')
+  homelab('autopilot', 'restore-test', ...TESTED_SERVICES)
   homelab('autopilot', 'check')
   const daemon = spawn('homelab', ['autopilot', 'serve', '--listen', '127.0.0.1:0'], {cwd: home, env})
   try {
@@ -65,6 +68,8 @@ async function captureDashboard(browser) {
     const token = fs.readFileSync(path.join(home, '.local/share/homelab/autopilot/dashboard-token'), 'utf8').trim()
     const page = await browser.newPage({deviceScaleFactor: 2, viewport: {width: 1100, height: 630}})
     await page.goto(`${address}?token=${token}`)
+    await page.waitForSelector('.services')
+    await page.waitForSelector('[data-busy]', {state: 'detached'})
     await page.evaluate('document.fonts.ready')
     await page.screenshot({path: path.join(images, 'dashboard.png')})
   } finally {
@@ -81,6 +86,7 @@ try {
   homelab('simulator', 'start', '--speed', '40')
   homelab('autopilot', 'init')
   await captureTerminal(browser)
+  homelab('autopilot', 'add', 'copy', 'local', '--name', 'attic')
   await captureDashboard(browser)
 } finally {
   await browser.close()

@@ -64,7 +64,7 @@ describe('the dashboard with 200 services and 90 days', () => {
     const [run] = new AutopilotState(database, Date.now, process.pid).runs(1)
     const slow: string[] = []
     for (const page of [
-      ...['', 'services/service-7', 'services/service-7?range=90d', 'runs', `runs/${run?.id}`, 'storage'],
+      ...['', 'services/service-7', 'services/service-7?range=90d', 'runs', `runs/${run?.id}`, 'backups', 'storage'],
       ...['configuration', 'metrics', 'api/v1/services', 'api/v1/services/service-7?range=90d', 'api/v1/runs'],
     ]) {
       const times: number[] = []

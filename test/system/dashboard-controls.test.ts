@@ -11,9 +11,6 @@ import {chromium, type Browser, type Page} from 'playwright-core'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 
-/** The search form appears only with more than 20 services. */
-const FILLERS = Array.from({length: 20}, (_, at) => ({name: `filler-${at}`, type: 'generic', backup: false}))
-
 describe('controls of the dashboard', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-controls-'))
   const note = path.join(home, 'photos/note')
@@ -34,7 +31,6 @@ describe('controls of the dashboard', () => {
     const services = [
       {name: 'photos', type: 'generic', backup_paths: [path.dirname(note)]},
       {name: 'dns', type: 'lxc', health_checks: []},
-      ...FILLERS,
     ]
     const backup = {storage: 'nas', root: path.join(home, 'backups'), retention: {keep_last: 20}}
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify({timezone: NOON, backup, services}))
@@ -146,18 +142,21 @@ describe('controls of the dashboard', () => {
         const page = await open('/services/photos/do/mute', hasScripts)
         await page.selectOption('[name=for]', value)
         await showPlan(page)
-        await press(page, 'Mute')
+        await press(page, value === 'off' ? 'Unmute' : 'Mute')
         return (await api<{muted?: string}>('/services/photos')).muted
       }
       expect(Math.round((Date.parse((await muted('2')) ?? '') - Date.now()) / 3_600_000)).to.equal(2)
       expect(await muted('off')).to.equal(undefined)
     })
 
-    it(`filters the services by text and by type, ${mode}`, async () => {
+    it(`filters the services by text and by type, and groups them by node, ${mode}`, async () => {
       const page = await open('/', hasScripts)
       await page.fill('[name=q]', 's')
       await page.selectOption('[name=show]', 'generic')
-      await press(page, 'Search')
+      await page.check('[name=group]')
+      // With JavaScript, the table updates while the user types.
+      if (!hasScripts) await press(page, 'Search')
+      await page.waitForSelector('.group >> text=this machine')
       expect(await page.locator('[role=rowheader] a').allTextContents()).to.deep.equal(['photos'])
     })
   }
@@ -193,7 +192,7 @@ describe('controls of the dashboard', () => {
 
   it('has no controls other than those that these tests use', async () => {
     const page = await open('/', false)
-    const addresses = ['/', '/runs', '/messages', '/storage', '/configuration', '/services/photos/files']
+    const addresses = ['/', '/runs', '/alerts', '/backups', '/storage', '/configuration', '/services/photos/files']
     for (const service of ['/services/photos', '/services/dns']) {
       await page.goto(inSession(page, service))
       addresses.push(service)
@@ -208,7 +207,7 @@ describe('controls of the dashboard', () => {
         names.add(await control.getAttribute('name'))
     }
 
-    expect([...names]).to.have.members(['answer', 'as', 'backup', 'for', 'q', 'show', 'to'])
+    expect([...names]).to.have.members(['answer', 'as', 'backup', 'for', 'group', 'q', 'show', 'to'])
   })
 
   it('refuses a selection whose plan was not shown, and shows that plan', async () => {

@@ -25,12 +25,14 @@ const PAGES = [
   'services/photos/files',
   'services/git?range=90d',
   'runs',
-  'messages',
+  'alerts',
+  'backups',
+  '?group=node',
   'storage',
   'configuration',
   'none',
 ]
-const DESKTOP = {width: 1200, height: 860}
+const DESKTOP = {width: 1280, height: 860}
 const PHONE = {width: 390, height: 844}
 const GIB = 2 ** 30
 /** Name of a file. */
@@ -183,10 +185,23 @@ describe('dashboard', () => {
     await page.context().close()
   })
 
+  it('keeps the menu on one line on a phone, and a service row low enough for eight on a screen', async () => {
+    const page = await visit({viewport: PHONE})
+    const link = (await page.locator('header nav a').first().boundingBox())!
+    const header = (await page.locator('header').boundingBox())!
+    expect(header.height).to.be.below(1.5 * link.height)
+    const row = (await page.locator('.services tr:has-text("dns")').boundingBox())!
+    const table = (await page.locator('.services').boundingBox())!
+    // A healthy overview has no findings above the table.
+    const issues = (await page.locator('main > div').first().boundingBox())!
+    expect(table.y - issues.height + 8 * row.height).to.be.below(PHONE.height)
+    await page.context().close()
+  })
+
   it('can be read without scripts', async () => {
     const page = await visit({javaScriptEnabled: false})
     expect(await page.textContent('h1')).to.equal('1 of 6 services needs attention')
-    await page.click('text=git')
+    await page.click('th >> text=git')
     await page.waitForLoadState()
     expect(await page.textContent('main')).to.contain('Response time')
     await page.context().close()
@@ -194,7 +209,7 @@ describe('dashboard', () => {
 
   it('starts a backup, and shows its end without being asked', async () => {
     const page = await visit({viewport: DESKTOP})
-    await page.click('text=db')
+    await page.click('th >> text=db')
     await page.click('nav >> text=Back up')
     await page.waitForLoadState()
     expect(await page.textContent('pre')).to.contain('would back up db to storage nas')
@@ -262,15 +277,19 @@ describe('dashboard', () => {
       await new Promise((resolve) => void setTimeout(resolve, 20))
   }
 
-  it('leads from a notice on the front page to the held backup, and acknowledges the notice', async () => {
-    const page = await visit({viewport: DESKTOP})
-    await page.click('text=Review photos')
-    await page.waitForLoadState()
+  it('restores a held backup from the notice on the overview, and acknowledges the notice', async () => {
+    const page = await visit({viewport: PHONE})
+    await page.click('.findings >> a:text-is("photos")')
+    await page.waitForURL('**/services/photos*')
     expect(await page.textContent('section:has(#backups)')).to.contain('held by')
-    await page.click('text=Restore the held backup')
-    await page.waitForLoadState()
-    expect(await page.locator('[name=backup] option').last().getAttribute('selected')).not.to.equal(null)
-    await page.goBack()
+    await page.getByRole('link', {name: 'Restore the held backup'}).click()
+    await page.getByRole('link', {name: 'Restore in place instead'}).click()
+    await page.fill('[name=answer]', 'photos')
+    expect(await page.textContent('[name=backup] option[selected]')).to.match(/ago\), held$/)
+    await page.click('button.danger:text("Restore in place")')
+    await page.waitForSelector('[role=status] >> text=1 ok')
+    expect(fs.readFileSync(path.join(home, 'photos/deleted-album/11.jpg'), 'utf8')).to.equal('photo 11')
+    await page.click('th >> text=photos')
     await page.click('.findings li:has-text("deleted-album") >> a:text("Acknowledge")')
     await page.waitForLoadState()
     expect(await page.textContent('pre')).to.contain('would release 1 held backup')

@@ -120,15 +120,17 @@ describe('findings in the dashboard', () => {
     return async () => (await request(path, {method: 'POST', body: new URLSearchParams({...values, finding})})).status
   }
 
-  it('the front page shows a notice although its service is ok', async () => {
+  it('the overview shows a notice with its buttons although its service is ok', async () => {
     autopilot.catalog.saveFinding(NOTICE)
     expect(await get('/'))
-      .to.contain('All 2 services are fine')
+      .to.contain('1 finding to review')
+      .and.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
+      .and.contain('acknowledge?finding=aaa111">Acknowledge')
       .and.contain('href="/services/db#finding-aaa111"')
       .and.contain('/srv/&lt;b&gt; lost 12 of 20 files')
   })
 
-  it('the front page shows a notice about a destination once for all services', async () => {
+  it('the overview shows a notice about a destination once for all services', async () => {
     autopilot.catalog.saveFinding({...NOTICE, service: '', destination: 'usb', message: 'same disk', holds: []})
     expect((await get('/')).match(/same disk/g)).to.have.length(1)
     expect(await get('/services/git')).to.contain('same disk')
@@ -137,7 +139,7 @@ describe('findings in the dashboard', () => {
   it('the service page lists each finding once with its next steps, problems first', async () => {
     for (const finding of [NOTICE, PROBLEM]) autopilot.catalog.saveFinding(finding)
     const page = await get('/services/db')
-    expect(page).to.match(/problem bbb222.*Include the disk.*notice aaa111.*Restore the files.*autopilot ack aaa111/s)
+    expect(page).to.match(/Include the disk.*problem bbb222.*Restore the files.*notice aaa111/s)
     expect(page.match(/scsi1 was excluded/g)).to.have.length(1)
     expect(await get('/services/git')).not.to.contain('Findings')
   })
@@ -145,7 +147,7 @@ describe('findings in the dashboard', () => {
   it('the service page shows an old held backup without expanding the list', async () => {
     autopilot.catalog.saveFinding(NOTICE)
     const [visible = ''] = (await get('/services/db')).split('<details>')
-    expect(visible).to.contain('held by <a href="#finding-aaa111">').and.contain(`>backup-${BACKUPS}</code>`)
+    expect(visible).to.contain('held by <a href="#finding-aaa111">').and.contain('31 Jan 2026, 04:00')
     expect(visible).to.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
     expect(visible).not.to.contain(`backup-${BACKUPS - 1}`)
   })
@@ -162,7 +164,7 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding(NOTICE)
     app = start(true)
     expect(await get('/services/db'))
-      .to.contain('aaa111')
+      .to.contain('autopilot ack aaa111')
       .and.not.contain('/do/')
   })
 

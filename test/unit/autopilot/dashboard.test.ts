@@ -282,7 +282,7 @@ describe('dashboard', () => {
 
   it('keeps all links of a page in its session', async () => {
     const {cookie, path} = await logIn()
-    for (const page of ['/', '/services/db', '/runs', '/storage', '/none']) {
+    for (const page of ['/', '/services/db', '/runs', '/backups', '/storage', '/none']) {
       const links = (await (await ask(path + page, cookie)).text()).match(/="\/[^"]*"/g)!
       expect(links.filter((link) => !link.startsWith(`="${path}/`))).to.deep.equal([])
     }
@@ -349,6 +349,7 @@ describe('dashboard', () => {
       `/services/${name}`,
       '/runs',
       '/runs/20260131-1',
+      '/backups',
       '/storage',
       '/configuration',
       `/${name}`,
@@ -379,12 +380,13 @@ describe('dashboard', () => {
       .with(ClusterWatch, {read: () => okAsync(cluster)})
       .with(StorageEstimates, {all: async () => ({results: [], total: {}})})
     app = dashboard(copied, site)
-    expect(await read('/storage'))
-      .to.contain('<th scope="col">&lt;img')
-      .and.contain('missing</')
+    expect(await read('/'))
+      .to.contain('scope="col">Copy: &lt;img')
+      .and.contain('Copies 0/1')
     store(copyTargets(copied.settings, settings.services)[0]!, NOW - 3 * 3_600_000, 1)
-    const [copyTable] = (await read('/storage')).split('What would survive')
-    expect(copyTable).to.contain('3h ago').and.not.contain('>git<')
+    expect(await read('/'))
+      .to.contain('3h ago')
+      .and.contain('Copies 1/1')
   })
 
   it('shows what would survive each disaster, including a break-in', async () => {
@@ -392,9 +394,9 @@ describe('dashboard', () => {
     const scenarios = Promise.resolve([{lost: 'compromised', survivors}])
     const stub = sinon.stub(Survival.prototype, 'scenarios').returns(scenarios)
     try {
-      expect(await read('/storage')).to.contain('What would survive')
+      expect(await read('/backups')).to.contain('What would survive')
       while (!stub.called) await new Promise(setImmediate)
-      expect(await read('/storage')).to.match(/data-label="Break-in">.*&lt;img/)
+      expect(await read('/backups')).to.match(/Break-in<.*1 service would be lost.*&lt;img/)
     } finally {
       stub.restore()
     }
@@ -517,7 +519,7 @@ describe('dashboard', () => {
     observe(monitored('service', 'git'))
     backUp('git', '20260131-1', {message: 'the disk is full'})
     const page = await read('/')
-    expect(page).to.match(/<span class="state bad">(?:(?!<\/span>).)*services\/db"/)
+    expect(page).to.match(/href="#bad"><\/use><\/svg><a href="\/services\/db"/)
     expect(page).to.contain('last backup failed at 12:00: the disk is full</p>')
     expect(page.match(/the disk is full/g)).to.have.length(1)
   })
@@ -533,12 +535,11 @@ describe('dashboard', () => {
       store(service, NOW - 3_600_000, GIB)
     })
     const rowsOf = (page: string) =>
-      [...page.matchAll(/<tr role="row"><th role="rowheader".*?>(service-\d+)</g)].map(([, name]) => name)
+      [...page.matchAll(/<th role="rowheader".*?>(service-\d+)</g)].map(([, name]) => name)
     const page = await read('/')
     expect(page).to.contain('13 of 60 services need attention')
     expect(page.match(/node pve1/g)).to.have.length(1)
-    expect(rowsOf(page)).to.deep.equal(['service-12'])
-    for (const name of names) expect(page).to.contain(`/services/${name}"`)
+    expect(rowsOf(page)).to.have.members(names)
     expect(rowsOf(await read('/?q=SERVICE-5'))).to.have.length(11)
     expect(rowsOf(await read('/?show=attention&q=12'))).to.deep.equal(['service-12'])
     expect(await read('/?q=%3Cimg')).not.to.contain('<img')
@@ -690,7 +691,7 @@ describe('dashboard', () => {
     const {settings} = autopilot
     Object.assign(settings, {services: settings.services.map((service) => ({...service, backup: false}))})
     for (const name of ['db', 'git', HOSTILE]) observe(monitored('service', name), {checkedAt: NOW})
-    expect(await read('/')).to.contain('All 3 services are fine')
+    expect(await read('/')).to.contain('No problems, but backups are turned off')
     observe(monitored('service', 'db'), {checkedAt: NOW - DAY_MS})
     expect(await read('/')).to.contain('No recent health check for 1 service')
   })

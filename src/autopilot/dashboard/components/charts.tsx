@@ -131,7 +131,7 @@ function textOf({checks, failures}: Cell): string {
 
 function summary(cells: readonly Cell[]): string {
   const [first] = cells
-  const span = first === undefined ? '' : formatDuration(((cells.index(-1)?.to ?? 0) - first.from) / 1000)
+  const span = first === undefined ? '' : formatDuration(((cells.at(-1)?.to ?? 0) - first.from) / 1000)
   const bad = cells.filter((cell) => kindOf(cell) === 'bad').length
   const size = first === undefined || first.to - first.from === HOUR_MS ? 'hour' : 'day'
   return `Last ${span}: ${bad === 0 ? 'no failures' : `failures in ${bad} ${size}${bad === 1 ? '' : 's'}`}`

@@ -116,7 +116,7 @@ export function NextJobs({clock, jobs}: {readonly jobs: readonly ScheduledJob[];
 
 /** Shows a message, and formats the `homelab` command at the end of each line as code. */
 export function TextWithCommands({text}: {readonly text: string}) {
-  const pieces = text.split(/(?<=^|: )(homelab (?:autopilot|config|doctor|proxmox)\b.*)/m)
+  const pieces = text.split(/(?<=^|: )(homelab [a-z].*)/m)
   return <>{pieces.map((piece, index) => (index % 2 === 0 ? piece : <code>{piece}</code>))}</>
 }
 

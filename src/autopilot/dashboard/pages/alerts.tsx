@@ -1,9 +1,12 @@
-import {messageOf, NO_CHANNEL} from '../../settings/notification.js'
+import {serviceInName} from '../../settings/monitored.js'
+import {messageOf, NO_CHANNEL, type Severity} from '../../settings/notification.js'
 import type {StoredNotification} from '../../state/messages.js'
-import {capitalized, State, TextWithCommands} from '../components/indicators.js'
+import {capitalized, State, TextWithCommands, type Tone} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
+
+const SEVERITY_TONES: Readonly<Record<Severity, Tone>> = {critical: 'bad', warning: 'warn', info: 'good'}
 
 interface AlertsProps {
   /** Names of the notification channels. */
@@ -52,22 +55,24 @@ interface AlertProps extends Pick<AlertsProps, 'clock' | 'services'> {
 
 function Alert({clock, deliveries, services}: AlertProps) {
   const first = deliveries[0]!
-  const {problem, text, title} = messageOf(first.id, [first])
+  const {severity, text, title} = messageOf(first.id, [first])
+  // Alerts about a copy or a component have subjects such as `photos@usb` or `nas (disk1)`.
+  const service = serviceInName(first.service)?.split('@')[0] ?? ''
   const channels = deliveries.map(
     ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,
   )
   return (
     <li>
       <h2>
-        <State tone={problem && first.phase !== 'ends' ? 'warn' : 'good'}>
-          {services.has(first.service) ? <a href={servicePath(first.service)}>{title}</a> : title}
+        <State tone={SEVERITY_TONES[severity]}>
+          <a href={services.has(service) ? servicePath(service) : '/'}>{title}</a>
         </State>
       </h2>
       <p class="body">
         <TextWithCommands text={text} />
       </p>
       <small>
-        {clock.dateAndAge(first.createdAt)} · {channels.join(', ')}
+        {severity} · {clock.dateAndAge(first.createdAt)} · {channels.join(', ')}
       </small>
     </li>
   )

@@ -140,7 +140,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     const {result, stderr} = await run('check')
     expect([result[0].state, result[0].problem]).to.deep.equal(['down', 'plugin zfs: pool: tank; state: DEGRADED'])
     expect(result.map((one: {state: string}) => one.state)).to.deep.equal(Array(5).fill('down'))
-    for (const name of Object.keys(BAD)) expect(stderr).to.contain(`cannot send messages to ${name}: plugin ${name}: `)
+    for (const name of Object.keys(BAD)) expect(stderr).to.contain(`cannot send alerts to ${name}: plugin ${name}: `)
     expect(sent).to.have.length(2)
     expect(sent[0]).to.match(/^PUT \/_matrix.*%21lab%3Alan.*4 other alerts/)
     expect(sent[1]).to.match(/3 other alerts.*channel hangs: delivery failed/)

@@ -19,30 +19,30 @@ import {previewUpdate} from '../update-runs/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './run-words.js'
 
-/** Starts what the actions plan. */
+/** The daemon functions that dashboard actions call to start runs. */
 interface Engine extends Omit<RestoreEngine, 'command'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
-  /** The flag `--file FILE` for commands, or an empty text. */
+  /** ` --file FILE` for suggested commands, or an empty string. */
   readonly fileWords: string
 }
 
 const HOUR_MS = 3_600_000
 const MUTES = [
-  ['', 'until it works again'],
+  ['', 'until it recovers'],
   ['2', 'for 2 hours'],
   ['24', 'for a day'],
   ['168', 'for a week'],
-  ['off', 'not any more'],
+  ['off', 'unmute now'],
 ] as const
 const RELEASE_WARNING =
   'The retention policy may delete a released backup after the next backup. Restore anything that you still need first.'
 
-/** Returns what the dashboard can do with a service. Each plan has the words of the command that does the same. */
+/** Returns the dashboard actions for a service. Each action's plan uses the same text as the equivalent CLI command. */
 export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record<string, Action>> {
   const command = (...words: readonly string[]): string =>
     shellLine(['homelab', 'autopilot', ...words]) + engine.fileWords
-  /** An action that is a run of this kind, and needs no more than the service. */
+  /** Builds a dashboard action that starts a run of the given kind for one service, without further options. */
   const run = (
     kind: string,
     words: readonly string[],
@@ -98,7 +98,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           ? err(updater.error)
           : await autopilot.part(RollbackRuns).find(service, updater.value)
         return found.map((point) => {
-          const loss = hasOnlyImages(service.name, point.id) ? '' : '. What it has stored since then is lost'
+          const loss = hasOnlyImages(service.name, point.id) ? '' : '. All data written since then will be lost'
           return `Return ${rollbackText(service.name, point)}${loss}`
         })
       }),
@@ -119,8 +119,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
         const [value, words] = choice
         const flags = value === '' ? [] : value === 'off' ? ['--off'] : ['--for', `${value}h`]
         return ok({
-          text:
-            value === 'off' ? `would report problems of ${name} again` : `would report nothing about ${name} ${words}`,
+          text: value === 'off' ? `would unmute alerts for ${name}` : `would mute alerts for ${name} ${words}`,
           command: command('mute', name, ...flags),
           label: value === 'off' ? 'Unmute' : 'Mute',
           fields: [{name: 'for', label: 'How long', value, options: MUTES}],

@@ -21,7 +21,7 @@ import {isReplicaAtFault} from '../sources/unpack.js'
 import type {AutopilotCommand} from './command.js'
 import {datedId, heldBefore, heldWarning} from './held-backups.js'
 
-/** Flags that choose a backup. */
+/** Flags that select which backup a command uses. */
 export const backupFlags = {
   before: momentFlag({
     description: 'Use the latest backup made before this time, e.g. 2d (two days ago) or 2026-01-31.',
@@ -38,7 +38,7 @@ export const backupFlags = {
 }
 
 export const undoFlag = Flags.boolean({
-  description: 'Undo the last restore in place of files, by putting back the files that it moved aside.',
+  description: 'Undo the last in-place restore of a file backup, and put back the files that the restore moved aside.',
   exclusive: ['as', 'backup', 'before', 'from', 'path', 'to'],
 })
 
@@ -48,7 +48,7 @@ export interface BackupFlags {
   readonly from?: string | undefined
 }
 
-/** A command that works with one backup of a service. */
+/** Context of a command that operates on one backup of a service. */
 export interface BackupCommand {
   readonly command: AutopilotCommand
   readonly autopilot: Autopilot
@@ -66,7 +66,7 @@ export interface RestoreCommand extends BackupCommand {
   }
 }
 
-/** Returns the backup that the flags choose, and prints any doubts about it. */
+/** Returns the backup selected by the flags, and warns if it is unverified or otherwise doubtful. */
 export async function chosenBackup(context: BackupCommand): Promise<Backup> {
   const {autopilot, command, flags, service} = context
   const before = flags.before && momentAt(flags.before, autopilot.timing.now()).getTime()
@@ -75,7 +75,8 @@ export async function chosenBackup(context: BackupCommand): Promise<Backup> {
 }
 
 /**
- * Like `chosenBackup`, but points out held backups, because the newest backup may already lack the data that the user wants back.
+ * Like `chosenBackup`, but offers a held backup, because the newest backup may already lack the data that the user
+ * wants to restore.
  * @param mayAsk false to use the newest backup with a warning, even on a terminal
  */
 export async function backupToRestore(context: BackupCommand, mayAsk: boolean): Promise<Backup> {
@@ -95,7 +96,7 @@ export async function backupToRestore(context: BackupCommand, mayAsk: boolean): 
     command.note(`held backup:   ${datedId(backup)}`)
     const question = `Restore the held backup ${backup.id} instead of the newest one?`
     if (!(await command.unwrap(command.prompt.confirm(question, '--backup', false)))) continue
-    // The same backup has another ID at the destination that --from names.
+    // A copy has a different ID than the primary backup, so with --from the held backup is selected by time.
     const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
     return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
   }
@@ -109,8 +110,8 @@ async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Ba
 }
 
 /**
- * Uses a backup. If it is damaged or unreadable, tries its copies in turn, unless the flags name one replica. Never falls back to
- * an older backup.
+ * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies, unless the
+ * flags select a specific replica. Never falls back to an older backup.
  */
 export function withCopies<T>(
   {autopilot, command, flags, service}: BackupCommand,
@@ -144,7 +145,7 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   const planFrom = (backup: Backup) =>
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
-  // The plan needs only the file list, so damage may not show before the data is read.
+  // Planning reads only the backup's file list, so damage may first appear here, when the data is read.
   const apply = (): Async<ChosenFile> =>
     withCopies(context, planned.backup, (backup) =>
       backup === planned.backup ? planned.apply() : planFrom(backup).andThen((plan) => plan.apply()),
@@ -159,14 +160,17 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   })
 }
 
-/** Performs a restore that `RestoreRuns.preview` has accepted, and prints the warnings that its plan has not `shown`. */
+/**
+ * Performs a restore that `RestoreRuns.preview` has accepted. Prints its warnings, except those already `shown` with
+ * the plan.
+ */
 export function performRestore(
   {autopilot, command, service}: RestoreCommand,
   order: RestoreOrder,
   shown: readonly string[] = [],
 ): Async<Restored> {
   return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
-    // The warnings about a guest were shown with its plan.
+    // For a guest, the warnings were already printed with the restore plan.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
     const added = (restored.warnings ?? []).filter((warning) => !shown.includes(warning))
     if (isFiles) for (const warning of added) await command.warning(warning)
@@ -174,12 +178,15 @@ export function performRestore(
   })
 }
 
-/** Undoes the last restore in place of a service, after asking for confirmation. */
+/** Undoes a service's last in-place restore, after asking for confirmation. */
 export async function undoRestore(context: RestoreCommand): Promise<object> {
   const {autopilot, command, flags, service} = context
   const source = autopilot.drivers.source(service)
   if (source.lastRestore === undefined)
-    return command.fail('not-supported', `cannot undo a restore of ${service.name}: it is a guest or a plugin`)
+    return command.fail(
+      'not-supported',
+      `cannot undo a restore of ${service.name}: restores of guests and plugin services cannot be undone`,
+    )
   const {backup, id, part} = await command.unwrap(source.lastRestore())
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
   const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))

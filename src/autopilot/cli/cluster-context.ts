@@ -11,9 +11,10 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {AutopilotSettings} from '../settings/settings.js'
 
 /**
- * Returns the connection settings for the cluster of an autopilot file. If the file has `hypervisor.host`, the certificate and a
- * missing login are taken from a context for the same server.
- * @param typed name of the context given by `--context`
+ * Returns the connection settings for the cluster in a config file. With `hypervisor.host`, the certificate and any
+ * missing login come from a saved context for the same server. Fails with `config-invalid` if there is no such context,
+ * or with the failure from loading the context or password.
+ * @param typed the value of `--context`
  */
 export async function clusterContext(
   environment: AppEnvironment,
@@ -30,12 +31,12 @@ export async function clusterContext(
   const configuration = await loadConfiguration(environment)
   if (configuration.isErr()) return err(configuration.error)
   const urls = endpoints.map((endpoint) => endpointUrl(endpoint))
-  const known = Object.values(configuration.value.contexts).find((one) =>
-    one.endpoints.some((url) => urls.includes(url)),
+  const known = Object.values(configuration.value.contexts).find((candidate) =>
+    candidate.endpoints.some((url) => urls.includes(url)),
   )
   if (known === undefined) {
     return err(
-      failure('config-invalid', `the certificate of ${endpoints[0]} is not known`, {
+      failure('config-invalid', `the TLS certificate of ${endpoints[0]} has not been trusted yet`, {
         hint: `Log in once: homelab auth login ${urls[0]}. Or set hypervisor.context in ${file}`,
       }),
     )
@@ -53,7 +54,10 @@ export async function clusterContext(
   })
 }
 
-/** Leaves out the variables that would replace the cluster of a context. They may be set for another task. */
+/**
+ * Removes the environment variables that override a context's endpoints and certificate, because they may be meant for
+ * another cluster.
+ */
 function withoutPlace(environment: AppEnvironment): AppEnvironment {
   const {HOMELAB_CA_FILE: _, HOMELAB_ENDPOINTS: __, HOMELAB_FINGERPRINT: ___, ...env} = environment.env
   return {...environment, env}
@@ -65,8 +69,8 @@ function endpointUrl(endpoint: string): string {
 }
 
 /**
- * Returns the context to write into a new autopilot file. `name` is absent if the connection comes from the environment and has
- * no name; the result is undefined if there is no context.
+ * Returns the context to write into a new config file; undefined if there is no context. `name` is absent if the
+ * connection comes from environment variables.
  */
 export async function currentContext(
   environment: AppEnvironment,
@@ -79,21 +83,21 @@ export async function currentContext(
   )
 }
 
-/** The cluster of a config file, and another one that the user probably means. */
+/** Describes a config file that refers to a different cluster than the one the user probably means. */
 export interface ClusterMismatch {
-  /** The cluster of the file as messages call it, e.g. `context "lab"`. */
+  /** The config file's cluster, as named in messages, e.g. `context "lab"`. */
   readonly configured: string
-  /** The other cluster as messages call it. */
+  /** The cluster that the user probably means, as named in messages. */
   readonly other: string
-  /** Set if the other cluster is not the current context, so that it has to be selected with `--context`. */
+  /** The name to pass to `--context`. Set only if the intended cluster is not the current context. */
   readonly context?: string
 }
 
 /**
- * Compares the cluster of a config file with that of the current context. Returns undefined if there is no current context, if
- * the file names no cluster, or if both have an endpoint in common, as two logins to one cluster do. A simulator stays the current
- * context after a login to a real cluster, so a file for a simulator is compared with that real cluster.
- * @param typed name of the context given by `--context`
+ * Compares a config file's cluster with the current context. Returns undefined if there is no current context, if the
+ * file names no cluster, or if both share an endpoint. A simulator stays the current context after a login to a real
+ * cluster, so a config file for a simulator is compared with that real cluster.
+ * @param typed the value of `--context`
  */
 export async function clusterMismatch(
   environment: AppEnvironment,
@@ -102,7 +106,7 @@ export async function clusterMismatch(
 ): Promise<ClusterMismatch | undefined> {
   const current = await loadContext(environment, typed, () => {})
   if (current.isErr() || (context === undefined && login === undefined)) return undefined
-  // The context of the file may have been deleted, e.g. together with a simulator.
+  // The config file's context may have been deleted, e.g. by `simulator stop`.
   const urls =
     login?.endpoints.map((endpoint) => endpointUrl(endpoint)) ??
     (await loadContext(withoutPlace(environment), context, () => {})).unwrapOr(undefined)?.endpoints
@@ -112,7 +116,7 @@ export async function clusterMismatch(
   const {endpoints, name} = current.value
   const isTrial = typed === undefined && isSimulator(environment, current.value)
   if (isOther(current.value)) {
-    // Someone who tries the simulator does not want to stop backing up a real cluster.
+    // Switching to the simulator is no reason to suggest moving a config file off its real cluster.
     if (isTrial && urls !== undefined && !isSimulator(environment, {name: context ?? '', endpoints: urls}))
       return undefined
     const isNamed = name !== ENVIRONMENT_CONTEXT && name !== context
@@ -126,9 +130,9 @@ export async function clusterMismatch(
 }
 
 /**
- * Returns the name of the simulator that a config file is used with; undefined for a real cluster. Reads no secrets. Fails if
- * there is no such context.
- * @param typed name of the context given by `--context`
+ * Returns the name of the simulator that a config file uses; undefined for a real cluster. Reads no secrets. Fails if
+ * the context cannot be loaded.
+ * @param typed the value of `--context`
  */
 export async function simulatorOf(
   environment: AppEnvironment,

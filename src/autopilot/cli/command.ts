@@ -66,57 +66,66 @@ export const runFlags = {
   'poll-interval': waitFlags['poll-interval'],
 }
 
-/** Texts that describe a kind of run. */
+/** Progress and result texts for one kind of run, such as backups. */
 export interface RunWords<T> {
-  /** `back up services` */
+  /** Title of the progress display, e.g. `back up services`. */
   readonly title: string
   done(result: T): string
   readonly nothing: string
   /** Set if the first failure ends the run. The command then exits with the code of that failure. */
   readonly stopsAtFailure?: true
-  /** Set if the run takes hours, so that each phase is also printed where there is no terminal. */
+  /** Set for runs that take hours. Each phase is then printed even without a terminal. */
   readonly isLong?: true
 }
 
-/** Output that replaces the list of results, e.g. the report of a drill. */
+/** Output that replaces the per-service result list, e.g. the report of a drill. */
 export interface WholeReport {
   readonly value: object
   readonly text: string
   readonly exitCode?: number
 }
 
-/** Without its variable: HOMELAB_CONTEXT may be set for another task, and the autopilot file says which cluster is meant. */
+/**
+ * `--context` ignores HOMELAB_CONTEXT here, because the config file selects the cluster and the variable may be meant
+ * for another one.
+ */
 const {env: _, ...context} = globalFlags.context
 
 type Values = Record<string, unknown>
 
-/** Ends a command that the deployed autopilot has run. */
+/** Thrown to end the local command after it was run in the deployed autopilot's container. */
 class Forwarded extends Error {
   constructor(readonly exitCode: number) {
     super('forwarded')
   }
 }
 
-/** Base of commands that work with the autopilot file and its state. If the file is deployed, they run in its container. */
+/**
+ * Base class for commands that use the autopilot's config file and state. If the autopilot is deployed, they are
+ * forwarded to its container.
+ */
 export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
 
   /**
-   * Set by commands that continue in memory if the state database cannot be used, because a backup or a restore matters more than
-   * its record. The text tells the user what that means for this command.
+   * Set by commands that fall back to an in-memory database if the state database fails, because a backup or restore
+   * matters more than its record. The text explains the consequence to the user.
    */
   protected readonly unrecorded: string | undefined = undefined
-  /** True for long work that nobody waits for: other programs go first. */
+  /** True for long background work, which runs at low process priority. */
   protected readonly isPatient: boolean = false
   /**
-   * False for commands that work with what is recorded, and do not need the present guests of the cluster. `later`: the command
-   * reads them again, so that it can begin without them. `quick`: see `AllGuests.refresh`.
+   * Whether the command needs the cluster's current guest list. `false`: the recorded list is enough. `later`: the
+   * command can start without the list, because it reloads it. `quick`: see `AllGuests.refresh`.
    */
   protected readonly needsGuests: boolean | 'later' | 'quick' = true
-  /** True for commands whose subject is the config file. They refuse a project that has changed since its approval. */
+  /**
+   * True for commands that inspect or deploy the config file itself. They refuse a project config file that has changed
+   * since it was approved.
+   */
   protected readonly needsCurrentFile: boolean = false
   readonly #databases = new Map<string, Database>()
-  /** The warning that was shown because the state is in memory. */
+  /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
   #file: string | undefined
   #alone: Promise<AutopilotSettings> | undefined
@@ -127,12 +136,15 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.#file ?? (this.globals as {readonly file?: string}).file
   }
 
-  /** The flag `--file FILE` for suggested commands, or an empty text. */
+  /** ` --file FILE` for suggested commands, or an empty string. */
   protected get fileWords(): string {
     return this.file === undefined ? '' : ` --file ${shellWord(this.file)}`
   }
 
-  /** Every command begins with parsing, so none can use the state on this machine before it is forwarded. */
+  /**
+   * Parses the command line, and forwards the command if the autopilot is deployed. Every command parses first, so none
+   * can touch the local state before it is forwarded.
+   */
   protected override async parse<F extends Values, B extends Values, A extends Values>(
     options?: Interfaces.Input<F, B, A>,
     argv?: string[],
@@ -146,7 +158,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (record === undefined) return parsed
     const {forward} = await import('./remote/forward.js')
     const connect = async () => {
-      // With the recorded context, an invalid edit of the config file does not cut off the container.
+      // Use the context recorded at deployment, so that the container stays reachable even if the config file is now
+      // invalid.
       const {context: name, file} = record
       const found = await (name === undefined
         ? this.clusterContext()
@@ -159,7 +172,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     throw new Forwarded(await this.unwrap(forward({command: this, typed, record, fileWords, connect})))
   }
 
-  /** Returns where the config file is deployed; undefined if it is not, or if there is no config file. */
+  /** Returns the config file's deployment record; undefined if the file is not deployed or does not exist. */
   protected deploymentRecord(): DeploymentRecord | undefined {
     const file = findAutopilotFile(this.environment, {file: this.file, onUnapproved() {}})
     return file.isOk() ? this.unwrap(deploymentOf(this.environment, file.value)) : undefined
@@ -179,25 +192,30 @@ export abstract class AutopilotCommand extends BaseCommand {
     return super.catch(new CommandError({...error.failure, hint: this.#withFile(error.failure.hint)}))
   }
 
-  /** The flags may not be parsed yet, unless the config file was loaded. */
+  /**
+   * Adds `--file` and `--local` to the commands suggested in a text. Does nothing before the config file is loaded,
+   * because the flags may not be parsed yet.
+   */
   #withFile(text: string): string {
     if (this.#alone === undefined) return text
     const {local = false} = this.globals as {readonly local?: boolean}
     return withConfigFile(local ? withLocalFlag(text) : text, this.file)
   }
 
-  /** Returns the settings of the file. With `guests: all`, they include the guests of the cluster. */
+  /** Returns the settings from the config file. With `guests: all`, they include the cluster's guests. */
   protected autopilotFile(): Promise<AutopilotSettings> {
     this.#loaded ??= this.#withGuests()
     return this.#loaded
   }
 
-  /** Makes the next `autopilotFile` read the guests of the cluster again. */
+  /** Makes the next call of `autopilotFile` reload the cluster's guest list. */
   protected forgetGuests(): void {
     this.#loaded = undefined
   }
 
-  /** Returns the settings of the file without the guests that only the cluster knows. */
+  /**
+   * Returns the settings from the config file alone, without the guests that `guests: all` would add from the cluster.
+   */
   protected fileAlone(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
       if (settings.approved?.isCurrent === false) await super.warning(outdatedText(settings.file))
@@ -215,7 +233,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       ...more,
     }).andThrough(({approved, file}) => {
       if (!this.needsCurrentFile || approved?.isCurrent !== false) return ok()
-      // The exit code is the same as for a project that was never approved.
+      // A changed project config file gets the same exit code as one that was never approved.
       return err<never, Failure>({...changedSinceApproval(file), kind: 'not-found'})
     })
   }
@@ -229,7 +247,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     this.#connected = await this.#connect(settings)
     const guests = await autopilot.part(AllGuests).refresh(this.#connected, this.needsGuests === 'quick')
     if (guests.isErr() && this.needsGuests === 'later')
-      this.note(`the guests are not known yet: ${guests.error.message}`)
+      this.note(`cannot list the cluster's guests yet: ${guests.error.message}`)
     const isEnough = guests.isOk() || this.needsGuests === 'later'
     const known = isEnough ? guests.unwrapOr([]) : this.unwrap(guests)
     return this.unwrap(this.load({guests: known, onUnapproved() {}}))
@@ -255,13 +273,15 @@ export abstract class AutopilotCommand extends BaseCommand {
     const known = this.#databases.get(folder)
     if (known !== undefined) return known
     const onFallback = (problem: string): void => {
-      this.#outage = `${problem}; ${this.unrecorded}. Check the free space and permissions, or move the file away to start a new state database`
+      this.#outage = `${problem}; ${this.unrecorded}. Check the free space and permissions, or rename the database file to start a new state database`
       void this.warning(this.#outage)
     }
     const database = this.unwrap(Database.open(folder, await loadSqlite(), this.unrecorded ? onFallback : undefined))
     this.onClose(() => database.close())
     if (database.damaged !== undefined)
-      await this.warning(`the state database was damaged and is now ${database.damaged}; a new one was started`)
+      await this.warning(
+        `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
+      )
     this.#databases.set(folder, database)
     return database
   }
@@ -270,7 +290,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const database = await this.#database(settings)
     const timing = timingOf(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
-    // A simulator that is started later, or reached through a forwarded port, is recognized when it is first contacted.
+    // A simulator that starts later, or is behind a forwarded port, can only be detected on the first connection.
     let latest: Pve | undefined
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
@@ -305,7 +325,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
       onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),
-      // Not in the state folder: if that is lost, its contents are restored from the signed backups.
+      // The signing key is kept outside the state folder, because it is needed to rebuild a lost state from the signed
+      // backups.
       keyFile: signingKeyFile(this.environment, settings.file),
       bundle: async (current, destination) => {
         const {collectBundle} = await import('./recover/collect.js')
@@ -332,26 +353,29 @@ export abstract class AutopilotCommand extends BaseCommand {
     return autopilot
   }
 
-  /** A file without a cluster keeps its real hosts, even if someone has made a simulator the current context. */
+  /**
+   * True if the config file's hosts must be simulated. A config file without a cluster always uses real hosts, even if
+   * the current context is a simulator.
+   */
   async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
     const typed = this.globals.context
     if (!monitoring.cluster && typed === undefined && !services.some((service) => isInCluster(service))) return false
-    // The password is not needed, and reading it may run a command.
+    // Omit the password: it is not needed to detect a simulator, and reading it may run a command.
     const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
     const found = await clusterContext(this.environment, cluster, typed)
     return isSimulated(found.unwrapOr(undefined), this.environment, file)
   }
 
-  /** Opens the autopilot with the file that a run was started with. */
+  /** Opens the autopilot with the config file that a run was started with. */
   protected async openFor(run: string, autopilot: Autopilot): Promise<Autopilot> {
     const {settings, state} = autopilot
     const {file = settings.file} = state.runs(1, run)[0] ?? {}
     if (file === settings.file) return autopilot
-    // A file found in the current folder may have changed since it was approved, so it has to be named again.
+    // A project config file may have changed since it was approved, so the user must name it explicitly with --file.
     if (this.file !== undefined || path.basename(file) === AUTOPILOT_FILE) {
       return this.fail(
-        failure('refused', `run ${run} was made with ${file}, not with ${settings.file}`, {
-          hint: `To continue it: homelab autopilot resume ${run} --file ${shellWord(file)}`,
+        failure('refused', `run ${run} was started with ${file}, not with ${settings.file}`, {
+          hint: `To resume the run: homelab autopilot resume ${run} --file ${shellWord(file)}`,
         }),
       )
     }
@@ -362,22 +386,22 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.open('create')
   }
 
-  /** Returns the services with these names; without names, all services that are backed up. */
+  /** Returns the named services, or all services with backups enabled if no names are given. */
   protected async services(names: readonly string[]): Promise<readonly ServiceSettings[]> {
     const {services} = await this.autopilotFile()
     return names.length === 0 ? services.filter(({backup}) => backup) : this.named(services, names)
   }
 
-  /** Like `services`, but the export of the cluster can be named too. */
+  /** Like `services`, but also accepts `_cluster`, the name of the cluster export. */
   protected async storedServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
     const settings = await this.autopilotFile()
     return names.includes(CLUSTER_EXPORT) ? this.named(withExport(settings), names) : this.services(names)
   }
 
   /**
-   * Returns the copy targets of services at one destination, or at all. Fails with `not-found` if a requested service or
-   * destination has none, because the command would otherwise silently do nothing.
-   * @param isRead true if no copies are made, so that the copies of deleted guests count as well
+   * Returns the copy targets of services, for one destination or for all. Fails with `not-found` if a requested service
+   * or destination has no copies configured, because the command would otherwise silently do nothing.
+   * @param isRead true if the command only reads copies; the copies of deleted guests are then included
    */
   protected async copies(
     names: readonly string[],
@@ -406,17 +430,20 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {file, services: all} = await this.autopilotFile()
     const guestNames = new Map(all.map((service) => [service.name, service.guestName]))
     return names.map((name) => {
-      // A service that has no second name could not be selected at all if a guest with its name made it ambiguous.
+      // An exact service name wins if the service has no other name. Otherwise a guest with the same name would make it
+      // impossible to select.
       const exact = services.find((service) => service.name === name && guestNames.get(name) === undefined)
       if (exact !== undefined) return exact
       const [found, other] = services.filter(
         (service) => service.name === name || guestNames.get(service.name) === name,
       )
       if (other !== undefined) {
-        const words = [found, other].map((one) =>
-          [one?.name, guestNames.get(one?.name ?? '')].find((word) => word !== name),
+        const words = [found, other].map((match) =>
+          [match?.name, guestNames.get(match?.name ?? '')].find((word) => word !== name),
         )
-        return this.fail('conflict', `"${name}" may be ${words.join(' or ')}`, {hint: 'Use one of these names'})
+        return this.fail('conflict', `"${name}" is ambiguous: it may be ${words.join(' or ')}`, {
+          hint: 'Use one of these names',
+        })
       }
 
       if (found !== undefined) return found
@@ -431,16 +458,16 @@ export abstract class AutopilotCommand extends BaseCommand {
     })
   }
 
-  /** Sends waiting notifications. A failure causes only a warning, so the exit code of the command stays the same. */
+  /** Sends queued alerts. A delivery failure causes only a warning, and does not change the command's exit code. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
     if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
-    const kept = this.#outage === undefined ? '; they are kept for 72 hours' : ''
+    const kept = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver())
-      await this.warning(`cannot send messages to ${channel}: ${reason}${kept}`)
+      await this.warning(`cannot send alerts to ${channel}: ${reason}${kept}`)
   }
 
-  /** Carries out a run with a progress display, and prints the result of each service. */
+  /** Executes a run with a progress display, and prints the result for each service. */
   protected async report<T extends object>(
     autopilot: Autopilot,
     requested: number,
@@ -467,19 +494,22 @@ export abstract class AutopilotCommand extends BaseCommand {
     )
     this.progress.stop()
     await this.deliver(autopilot)
-    const failures = new Set(results.map((one) => (one.ok ? undefined : one.error.kind)))
-    // Ctrl-C at a prompt is no signal for the process, but fails with `interrupted`.
+    const failures = new Set(results.map((result) => (result.ok ? undefined : result.error.kind)))
+    // Ctrl-C at a prompt sends no signal to the process. The prompt fails with `interrupted` instead.
     const stopped = this.interruption.stopped ?? (failures.has('interrupted') ? 'interrupted' : undefined)
     const isStopped = stopped === 'interrupted' || stopped === 'terminated'
-    const [failed] = results.flatMap((one) => (one.ok ? [] : [one.error]))
+    const [failed] = results.flatMap((result) => (result.ok ? [] : [result.error]))
     const code = stopsAtFailure && failed ? exitCodeOf(failed) : exitCodeOfResults(results, requested)
     const exitCode = isStopped ? EXIT_CODES[stopped] : code
     // If the backup run has ended, the interrupt hit the copy run.
     const isOver = autopilot.state.runs(1, run)[0]?.endedAt !== undefined
     if (isStopped && !autopilot.state.isTemporary)
       this.note(`to continue: homelab autopilot resume${isOver ? '' : ` ${run}`}${this.fileWords}`)
-    // If another process works on the same run, its results are unknown here, so the report would be incomplete.
-    const isShared = results.some((one) => !one.ok && one.error.kind === 'locked' && one.error.details?.['run'] === run)
+    // If another process is working on the same run, its results are unknown here, so the full report would be
+    // incomplete.
+    const isShared = results.some(
+      (result) => !result.ok && result.error.kind === 'locked' && result.error.details?.['run'] === run,
+    )
     if (whole !== undefined && !isShared) {
       const {text, value, ...report} = whole(run)
       this.endWith(report.exitCode ?? exitCode)
@@ -489,7 +519,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing})
   }
 
-  /** Prints what a run would do with each service. */
+  /** Prints the dry-run plan for each service. */
   protected async preview<T extends object>(
     services: readonly ServiceSettings[],
     plan: (service: ServiceSettings) => PromiseLike<Result<T, Failure>>,
@@ -499,18 +529,21 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.showAll(previewsOf(planned), services.length, textOf)
   }
 
-  /** Prints what became of each, with the remedy, which differs from service to service. */
+  /** Prints the result for each service, with a separate hint for each failure. */
   protected showAll<T extends object>(
     done: readonly TargetResult<T>[],
     requested: number,
     textOf: (value: T, target: string) => string,
     {nothing = '', ...other}: {readonly nothing?: string; readonly more?: object; readonly exitCode?: number} = {},
   ): object {
-    const lines = done.map((one) => (one.ok ? textOf(one.value, one.target) : failedLines(one)))
+    const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
     return showResults(this, done, requested, {text: this.#withFile(lines.join('\n')) || nothing}, other)
   }
 
-  /** Names the guests that the autopilot file doesn't have. Whether the cluster answers is said elsewhere. */
+  /**
+   * Warns about cluster guests that are missing from the config file. Stays silent if the cluster is unreachable, which
+   * is reported elsewhere.
+   */
   protected async warnOfUnlisted(autopilot: Autopilot): Promise<void> {
     const {guests: areAll, monitoring} = autopilot.settings
     if (areAll !== undefined || !monitoring.cluster) return
@@ -521,13 +554,16 @@ export abstract class AutopilotCommand extends BaseCommand {
     const selector = name === undefined ? `, vmid: ${vmid}` : ''
     const example = `{name: ${newServiceName(guests[0]!, new Set())}, type: ${topicOf(type)}${selector}, backup: false}`
     await this.warning(
-      `${counted(guests.length, 'guest')} not in the autopilot file, and not backed up by it: ${names}; to leave one out: ${example}`,
+      `the autopilot does not back up ${counted(guests.length, 'guest')} missing from the config file: ${names}; to exclude a guest, add it to services as: ${example}`,
     )
   }
 
-  /** Connects to the cluster. Files can be backed up without it, so a failure is returned and does not end the command. */
+  /**
+   * Connects to the cluster. Returns a failure instead of ending the command, because file backups work without the
+   * cluster.
+   */
   async #connect(settings: AutopilotSettings): Promise<Result<Pve, Failure>> {
-    // The first connection has also read the list of guests. Later ones are new, because the cluster may have changed.
+    // Reuse the connection that read the guest list, but only once: the cluster may have changed before later calls.
     const connected = this.#connected
     this.#connected = undefined
     return connected ?? this.#newConnection(settings)
@@ -541,7 +577,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 }
 
-/** Returns the message of a failure with its hint, which can be different for each service. */
+/** Formats a failed result as its error message, followed by its hint. */
 export function failedLines(result: Parameters<typeof failedText>[0]): string {
   const {error} = result
   const hint = error.upid === undefined && error.hint !== undefined ? `\n  ${error.hint}` : ''

@@ -10,9 +10,12 @@ import type {RunOptions, RunResult} from '../runs/service-runs.js'
 import {drillText, isTooSlow, type Drill} from '../settings/drill.js'
 import type {RunWords, WholeReport} from './command.js'
 
-export const DRILLS: RunWords<object> = {title: 'drill', done: () => 'a step is done', nothing: ''}
+export const DRILLS: RunWords<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}
 
-/** Carries out the remaining steps of a drill, and prompts for the results of manual ones. */
+/**
+ * Runs the remaining steps of a drill, and prompts for the results of manual steps. A failed step is part of the
+ * result. Fails only if the run cannot be resumed.
+ */
 export async function practise(
   autopilot: Autopilot,
   run: string,
@@ -42,7 +45,7 @@ export function drillReportOf(autopilot: Autopilot, run: string): WholeReport {
 async function askFor(task: string, prompt: Prompt): Promise<Result<ManualStep, Failure>> {
   const done = await prompt.confirm(`${task} - done?`, '--skip-manual', true)
   if (done.isErr()) return err(done.error)
-  const noticed = await prompt.text('What did you notice? (Enter: nothing)', '--skip-manual')
+  const noticed = await prompt.text('Notes on this step (press Enter to skip):', '--skip-manual')
   return noticed.map((text) => ({done: done.value, ...(text.trim() !== '' && {finding: text.trim()})}))
 }
 
@@ -52,7 +55,7 @@ export function unknownDrill(name: string, drills: readonly Drill[]): Failure {
   return failure('not-found', `drill "${name}" not found`, {
     hint:
       names.length === 0
-        ? `Add it to the autopilot file, e.g. drills: [${example}]`
+        ? `Add the drill to the config file, e.g. drills: [${example}]`
         : didYouMean(name, names) || `Drills: ${names.join(', ')}`,
   })
 }

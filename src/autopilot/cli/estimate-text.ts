@@ -23,7 +23,7 @@ const columns: readonly Column<Row>[] = [
   need('restic', 'pbs', 'RESTIC OR PBS'),
 ]
 
-/** Explains how the changes of the data were estimated. */
+/** Explains how the rate of change between backups was estimated. */
 const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
   backups: 'measured in earlier backups',
   times: 'derived from the modification times of files, which is rough',
@@ -35,7 +35,7 @@ export function estimateText(
   services: readonly ServiceEstimate[],
   {destinations = [], recommendation, total}: Pick<StorageEstimate, 'destinations' | 'recommendation' | 'total'>,
 ): string {
-  if (services.length === 0) return 'nothing to estimate'
+  if (services.length === 0) return 'no backups to estimate'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
     const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
     return names.length === 0 ? [] : `Changes ${text}: ${names.join(', ')}`

@@ -19,7 +19,7 @@ export function findingLines({id, message, nextSteps, severity}: FindingStatus, 
 }
 
 /**
- * Returns the lines for the open findings of these services. A finding about a destination is listed once for all of them.
+ * Returns the lines for the open findings of these services. A finding that affects several services is listed once.
  * @param shown messages that are already on the screen; their findings get only a heading and the next steps
  */
 export function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
@@ -33,13 +33,13 @@ export function openFindingLines(services: readonly ServiceStatus[], shown: read
   })
 }
 
-/** Says why the last restore tests of these services could not run. */
+/** Returns a line for each service whose last restore test could not run, with the reason. */
 export function notTestableLines(services: readonly ServiceStatus[]): string[] {
   return services.flatMap(({name, notTestable}) => (notTestable ? `${name} is not testable: ${notTestable}` : []))
 }
 
 /**
- * Turns the backups that lack something into failed results, so that scripts notice. The run itself records them as
+ * Marks incomplete backups as failed in the command's output, so that scripts notice. The run itself records them as
  * successful: they are stored, copied and expired like any other backup.
  */
 export function withProblems({results, run}: RunResult<ServiceResult>): RunResult<ServiceResult> {
@@ -61,18 +61,23 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
   return {run, results: judged}
 }
 
-/** Warns of the data that no service covers, with the lines that add it to the config file. */
+/** Warns about data that no service backs up, and shows the config lines that would add it. */
 export async function reportUncovered(
   command: {warning(text: string): Promise<void>},
   hosts: readonly UncoveredData[],
 ): Promise<void> {
   for (const {host, items = []} of hosts) {
     for (const {line, title} of items)
-      await command.warning(`no service backs up ${title} on ${host}. Add this below services: ${line}`)
+      await command.warning(
+        `no service backs up ${title} on ${host}. Add this line to services in the config file: ${line}`,
+      )
   }
 }
 
-/** Warns of the folders in which the backups will not fit, and returns a line for each of the others. */
+/**
+ * Warns about each destination folder that is too small for its backups, and returns a summary line for each of the
+ * others.
+ */
 export async function reportSpace(
   command: {warning(text: string): Promise<void>},
   forecasts: readonly DestinationForecast[],
@@ -102,7 +107,9 @@ export function immutabilityWarning({backup, isImmutable, name}: DestinationSett
   return [`${name} cannot be proven immutable, so status will report a problem: ${cause}. Use prune: false instead`]
 }
 
-/** Returns the notes of `status` about the recovery kit, these copies, the recovery bundles and the export of the cluster. */
+/**
+ * Returns the reminders that `status` prints about the recovery kit, copies, recovery bundles and the cluster export.
+ */
 export async function statusReminders(
   autopilot: Autopilot,
   copies: readonly Target[],
@@ -125,7 +132,7 @@ export async function reportUnprotected(
   for (const lost of new Set(unprotected.map((entry) => entry.lost))) {
     const names = unprotected.flatMap((entry) => (entry.lost === lost ? entry.service : []))
     await command.warning(
-      `${names.join(', ')}: all backups would be lost together with ${lost}; add another place: backup.copies`,
+      `${names.join(', ')}: all backups would be lost together with ${lost}; add another destination: homelab autopilot add copy`,
     )
   }
 }

@@ -6,7 +6,7 @@ import {isNewer, shortBackupId, type Backup} from '../catalog/selection.js'
 import {heldBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
-/** A backup that an open finding holds, because later backups may lack some of its data. */
+/** A backup that an open finding exempts from retention, because later backups may lack some of its data. */
 export interface Held {
   readonly finding: Finding
   readonly backup: Backup
@@ -20,7 +20,7 @@ export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chose
 }
 
 export function heldWarning({backup, finding}: Held): string {
-  const held = `The backup ${datedId(backup)} has the earlier state`
+  const held = `The backup ${datedId(backup)} is from before this change`
   return `${finding.message} (finding ${finding.id}). ${held}; to restore it: --backup ${shellWord(backup.id)}`
 }
 
@@ -28,7 +28,7 @@ export function datedId({id, time}: Backup): string {
   return `${id} (${asTime(new Date(time).toISOString())})`
 }
 
-/** Adds the date of a restic snapshot to the plan of a restore. The IDs of other backups contain their date. */
+/** Adds a restic snapshot's date to a restore plan. Other backups have the date in their ID. */
 export function withDate(plan: string, {id, time}: Backup): string {
   return shortBackupId(id) === id ? plan : `${plan}\nthe backup is from ${asTime(new Date(time).toISOString())}`
 }

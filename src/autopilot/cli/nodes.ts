@@ -14,11 +14,11 @@ import {NodeUpgradeService, type NodeUpgradePlan} from '../nodes/service.js'
 import {bootId} from '../state/holder.js'
 import {updatesText} from '../updates/found.js'
 
-/** Time limit for draining a node or returning its guests, which may copy disks. */
+/** Time limit for migrating all guests off a node or back to it, which may involve copying disks. */
 const TIMEOUT_MS = 4 * 3_600_000
 const PARALLEL = 2
 
-/** Returns the service that upgrades the nodes of the cluster. */
+/** Creates the service that upgrades the cluster's nodes. Fails with the connection's failure, e.g. `unreachable`. */
 export async function upgradingNodes(
   autopilot: Autopilot,
   context: ContextSettings,
@@ -50,9 +50,9 @@ export async function upgradingNodes(
 export function upgradePlanText({byHa, moves, node, shutdowns, tasks, updates}: NodeUpgradePlan): string {
   return [
     `${node}: ${updates.length === 0 ? 'no updates known' : updatesText(updates)}`,
-    ...(tasks.length === 0 ? [] : [`Waits for: ${tasks.join(', ')}`]),
-    ...section('To move by HA, and back afterwards:', byHa, () => ''),
-    ...section('To move, and back afterwards:', moves, moveText),
-    ...section('To shut down, and start afterwards:', shutdowns, () => ''),
+    ...(tasks.length === 0 ? [] : [`Waits for these tasks: ${tasks.join(', ')}`]),
+    ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
+    ...section('Guests to migrate off the node and back:', moves, moveText),
+    ...section('Guests to shut down and restart:', shutdowns, () => ''),
   ].join('\n  ')
 }

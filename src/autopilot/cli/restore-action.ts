@@ -16,15 +16,15 @@ import {primaryTarget} from '../settings/target.js'
 import {heldBefore, heldWarning} from './held-backups.js'
 
 export interface RestoreEngine {
-  /** Starts a restore in the background, and returns its run. */
+  /** Starts a restore in the background, and returns its run ID. */
   restore(service: ServiceSettings, order: RestoreOrder): Result<string, Failure>
   /** Returns the command line of an autopilot command. */
   command(...words: readonly string[]): string
-  /** Parent of the folders that are proposed for restored files. */
+  /** The folder under which the dashboard proposes to put restored files. */
   readonly home: string
 }
 
-/** The values of the form. An empty text stands for the default. */
+/** The values of the dashboard's restore form. An empty string means the default. */
 interface Form {
   readonly inPlace: boolean
   readonly backup?: string
@@ -32,7 +32,7 @@ interface Form {
   readonly to?: string
 }
 
-/** A target, with the command-line flags and the form fields that choose it. */
+/** A restore target, with the CLI flags and form fields that select it. */
 interface TargetChoice {
   readonly target: RestoreTarget
   readonly flags: readonly string[]
@@ -65,7 +65,10 @@ export function planRestore(
   })
 }
 
-/** The field always names a backup, because a newer one may be made before the user confirms. */
+/**
+ * Returns the form field that selects the backup. It always holds a specific ID, because a newer backup may appear
+ * before the user confirms.
+ */
 function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Field {
   const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
   const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
@@ -91,7 +94,7 @@ function targetOf(form: Form, {asNewGuest}: RestoreCapabilities, defaultName: st
   return {
     target: {inPlace: false, target: folder},
     flags: ['--to', folder],
-    fields: [{name: 'to', label: 'Folder on this computer', value: folder}],
+    fields: [{name: 'to', label: 'Folder on this machine', value: folder}],
   }
 }
 

@@ -1,5 +1,6 @@
 import {asTime} from '../../cli/output/human.js'
 import {formatDuration} from '../../domain/time/duration.js'
+import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {quoted} from '../catalog/changes/wording.js'
 import {shortBackupId} from '../catalog/selection.js'
@@ -22,7 +23,7 @@ import type {RunWords} from './command.js'
 export const BACKUPS: RunWords<ServiceResult> = {
   title: 'back up services',
   done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
-    const pruned = deleted.length === 0 ? '' : `, ${deleted.length} old deleted`
+    const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
     const id = shortBackupId(backup)
     const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`, [
@@ -37,8 +38,8 @@ export const BACKUPS: RunWords<ServiceResult> = {
 export const COPIES: RunWords<CopyResult> = {
   title: 'copy backups',
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
-    const pruned = deleted.length === 0 ? '' : `, ${deleted.length} old deleted`
-    const what = isNew ? `copied to ${place}` : `is in ${place}`
+    const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
+    const what = isNew ? `copied to ${place}` : `is already in ${place}`
     return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },
   nothing: 'nothing to copy: the config file has no backup.copies for these services',
@@ -48,7 +49,7 @@ export const UPDATES: RunWords<UpdateResult> = {
   title: 'update services',
   done({backup, service, updates, waiting = [], warnings = [], wayBack}) {
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
-    const undo = wayBack === undefined ? '' : `\n  to undo it: homelab autopilot rollback ${service}`
+    const undo = wayBack === undefined ? '' : `\n  to undo the update: homelab autopilot rollback ${service}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
     const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${saved}${undo}`}`
     return withWarnings([text, ...waitingLines(waiting)].join('\n  '), warnings)
@@ -84,7 +85,7 @@ export const RESTORE_TESTS: RunWords<RestoreTestResult> = {
 
 export const UPGRADES: RunWords<UpgradedNode> = {
   title: 'upgrade nodes',
-  done: (one) => `${one.node}: ${upgradedText(one)}`,
+  done: (upgraded) => `${upgraded.node}: ${upgradedText(upgraded)}`,
   nothing: 'nothing to upgrade',
   stopsAtFailure: true,
   isLong: true,
@@ -104,18 +105,18 @@ export function testPreviewText({backup, place, service}: TestPreview): string {
 /** Describes a planned update for `update --dry-run`. */
 export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, updates}: UpdatePreview): string {
   const age = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
-  const lines = [`would install the updates of ${service}${age}, and undo them if it does not work afterwards`]
+  const lines = [`would install the updates of ${service}${age}, and roll back if the service is unhealthy afterwards`]
   if (backupTo === false)
-    lines.push('would not back it up first (backup: false), so a rollback could not restore its data')
+    lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')
   else if (backupTo !== undefined)
-    lines.push(`would back it up to ${backupTo} first, and restore that backup if the old images fail too`)
+    lines.push(`would back up the service to ${backupTo} first, and restore that backup if the old images fail too`)
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
   const ready = updates.filter((update) => isInstallable(update))
   if (ready.length > 0) lines.push(`the last check found ${updatesText(ready)}`)
   return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
 }
 
-/** Returns one line for each time until which updates wait. */
+/** Lists the updates that are not old enough to install yet, with one line for each date on which they become due. */
 function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
   const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>
     waitingUntil === undefined ? `waiting (${reason})` : `waiting until ${asTime(waitingUntil)}`
@@ -133,7 +134,7 @@ export function rollbackText(service: string, {id, time}: RollbackPoint): string
     : `${service} to its state of ${date}`
 }
 
-/** True if a rollback point consists of Docker images, so that a rollback leaves the data as it is. */
+/** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */
 export function hasOnlyImages(service: string, rollbackPoint: string): boolean {
   return rollbackPoint.startsWith(`${keptImages(service)}/`)
 }
@@ -143,5 +144,5 @@ function withWarnings(text: string, warnings: readonly string[]): string {
 }
 
 export function sweptText({name}: TestGuest): string {
-  return `deleted the test guest ${name} of an earlier run`
+  return `deleted the test guest ${name} left over from an earlier run`
 }

@@ -11,7 +11,7 @@ import {failure} from '../../domain/failure.js'
 const ADDRESS = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|::1)$/i
 
-/** The generated certificate, in the state folder. */
+/** File name of the dashboard's self-signed certificate in the state folder. */
 export const CERTIFICATE_FILE = 'dashboard-cert.pem'
 
 export const serveFlags = {
@@ -57,7 +57,7 @@ export function usesTls(flags: ServeFlags): boolean {
   return flags['tls-cert'] !== undefined || ((flags.tls as boolean | undefined) ?? isOnNetwork)
 }
 
-/** Returns the arguments that repeat these flags in another working directory. */
+/** Converts the `serve` flags back to arguments, with absolute paths so that they work from any directory. */
 export function serveWords(flags: ServeFlags, cwd: string): string[] {
   const words = ['--listen', flags.listen, ...(flags.host ?? []).flatMap((name) => ['--host', name])]
   if (flags['read-only']) words.push('--read-only')
@@ -76,19 +76,19 @@ export function addressOf(listen: string): {readonly host: string; readonly port
   return {host: bracketed ?? plain, port: Number(port)}
 }
 
-/** Networks of containers and virtual machines on this computer. Other devices cannot reach it there. */
+/** Matches the network interfaces of local containers and VMs, whose addresses other devices cannot reach. */
 const INNER = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
 
 /**
- * Returns the names in the addresses of the dashboard, as other devices can use them.
- * @param host what it listens on
- * @param names names that were allowed for browsers
+ * Returns the host names or IP addresses at which other devices can reach the dashboard.
+ * @param host the address from `--listen`
+ * @param names the names from `--host`
  */
 export function namesOf(host: string, names: readonly string[], interfaces = os.networkInterfaces()): string[] {
   if (host !== '0.0.0.0' && host !== '::') return [host]
   if (names.length > 0) return [...names]
   const outer = Object.entries(interfaces).flatMap(([name, all = []]) => (INNER.test(name) ? [] : all))
-  // Link-local addresses (fe80:…) work only together with the name of an interface.
+  // Skip link-local IPv6 addresses (fe80:…), which work only with an interface name.
   const usable = outer.filter(({address, family, internal}) =>
     family === 'IPv4' ? !internal : host === '::' && !internal && !address.startsWith('fe80'),
   )

@@ -13,13 +13,16 @@ import type {AutopilotSettings} from '../settings/settings.js'
 
 const GUESTS_MS = 60_000
 
-/** How a command reads the autopilot file. */
+/** Callbacks with which the daemon reloads the config file. */
 export interface Reader {
   load(guests?: readonly KnownGuest[]): PromiseLike<Result<AutopilotSettings, Failure>>
   open(settings: AutopilotSettings): Promise<Autopilot>
 }
 
-/** Notices changes of the autopilot file, and with `guests: all` of the guests, while the daemon runs. */
+/**
+ * Detects changes to the config file while the daemon runs, and with `guests: all` also changes to the cluster's
+ * guests.
+ */
 export class SettingsWatch {
   private digest: string
   /** Why the last attempt to read the settings failed; empty if it succeeded. */
@@ -37,7 +40,10 @@ export class SettingsWatch {
     autopilot.fileProblem = ''
   }
 
-  /** Returns the autopilot with its new settings if they have changed. A file that cannot be used changes nothing, and is reported. */
+  /**
+   * Returns the autopilot with new settings if they have changed. An unusable config file triggers an alert, and the
+   * old settings stay in use.
+   */
   async next(): Promise<Autopilot | undefined> {
     const {file} = this.autopilot.settings
     const current = this.digestNow().unwrapOr('')
@@ -47,7 +53,10 @@ export class SettingsWatch {
     return next
   }
 
-  /** @param digest identifies the version of the files that should be in use */
+  /**
+   * Reloads the settings, and returns a new autopilot if they differ from the current ones.
+   * @param digest checksum of the current config files
+   */
   private async reload(digest: string): Promise<Autopilot | undefined> {
     const {settings, timing} = this.autopilot
     const now = timing.now()
@@ -70,17 +79,17 @@ export class SettingsWatch {
     const alone = await this.reader.load()
     if (alone.isErr()) return alone
     if (alone.value.file !== file)
-      return fail('refused', `${file} is not approved any more`, {
-        hint: `To use it: homelab config trust ${shellWord(file)}`,
+      return fail('refused', `${file} is no longer approved`, {
+        hint: `To approve the config file: homelab config trust ${shellWord(file)}`,
       })
     if (alone.value.guests === undefined) return alone
-    // The changed file may name another cluster.
+    // Reopen the autopilot after a change, because the new config file may name another cluster.
     const autopilot = isChanged ? await this.reader.open(alone.value) : this.autopilot
     const guests = await autopilot.part(AllGuests).refresh(await autopilot.cluster())
     return this.reader.load(guests.unwrapOr([]))
   }
 
-  /** Returns a checksum of the file and everything next to it that counts. */
+  /** Returns a checksum of the config file and its service and plugin files. */
   private digestNow(): Result<string, Failure> {
     try {
       return ok(digestOf(this.autopilot.settings.file))

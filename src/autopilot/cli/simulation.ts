@@ -13,10 +13,10 @@ import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 
 /**
- * True if a context belongs to a simulator, so that SSH and health checks must be simulated. The autopilot also works without its
- * cluster, so this needs no login.
- * @param context undefined if there is none: `simulator stop` removes its context
- * @param file autopilot file, for which the answer is remembered for the time when the simulator is stopped
+ * True if a context belongs to a simulator, so that SSH and health checks must be simulated. Needs no login, because
+ * the autopilot also works without its cluster.
+ * @param context undefined if there is none, e.g. after `simulator stop`
+ * @param file the config file; the answer is cached for it, for times when the simulator is stopped
  */
 export async function isSimulated(
   context: ContextSettings | undefined,
@@ -43,7 +43,7 @@ function remember(marker: string, isSimulator: boolean): void {
   }
 }
 
-/** The hosts of a simulator, which is only contacted when they are used. */
+/** Returns the simulated hosts. The simulator is contacted only when a host is used. */
 export function simulatedHosts(cluster: () => Promise<Result<Pve, Failure>>): SimulatedHosts {
   const use = async <T>(work: (hosts: SimulatedHosts) => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> => {
     const pve = await cluster()

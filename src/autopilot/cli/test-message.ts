@@ -4,7 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {Programs} from '../programs/program.js'
 import type {Channel} from '../settings/settings.js'
 
-/** Sends a test message to a channel. */
+/** Sends a test alert to a notification channel. Fails with the channel's delivery failure. */
 export async function sendTestMessage(channel: Channel, programs: Programs): Promise<Result<void, Failure>> {
   // The test uses normal priority, because a low-priority message would arrive without a sound.
   const text = 'This is a test message of homelab.'

@@ -19,13 +19,16 @@ import {databaseLines} from './output/databases.js'
 export interface OnlineReport {
   readonly checked: readonly TargetResult<object>[]
   readonly isValid: boolean
-  /** The output for people. */
+  /** The human-readable output of `validate --online`. */
   readonly lines: readonly string[]
   /** Additional fields of the JSON output. */
   readonly details: object
 }
 
-/** Tries the sources, destinations, secrets and logins of a config file, and prints warnings on the way. Changes nothing. */
+/**
+ * Tests the sources, destinations, secrets and logins in a config file, and prints warnings as it goes. Changes
+ * nothing.
+ */
 export async function validateOnline(
   command: {warning(text: string): Promise<void>},
   autopilot: Autopilot,
@@ -75,11 +78,11 @@ export async function validateOnline(
   const denied = access.results.flatMap((result) => (result.ok ? [] : result))
   const {limitations, ...hosts} = await findLimitations(autopilot)
   for (const warning of hosts.warnings) await command.warning(warning)
-  // An unreachable host has already failed the check of its backup.
+  // Skip unreachable hosts, which the backup check has already reported.
   const unsupported = hosts.problems.filter(
     (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
   )
-  // After the checks, because they bring the catalog up to date.
+  // Estimate storage after the checks, because the checks update the catalog.
   const estimates = autopilot.part(StorageEstimates)
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(lackText(room))

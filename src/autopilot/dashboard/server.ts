@@ -15,14 +15,17 @@ import type {Site} from './site.js'
 const TLS_HANDSHAKE = 22
 /** Time limit for connections that do not begin a TLS handshake. */
 const PLAIN_MS = 30_000
-/** An unfinished TLS handshake takes 50 kB. Without a limit, a client without a token could use up the memory that backups need. */
+/**
+ * Connection limit. An unfinished TLS handshake takes 50 kB, so an unauthenticated client could otherwise use up the
+ * memory that backups need.
+ */
 const MAX_CONNECTIONS = 256
 
 export interface Listen {
   readonly host: string
   /** Port to listen on; 0 for any free port. */
   readonly port: number
-  /** Absent for plain HTTP. */
+  /** The TLS certificate. Absent for plain HTTP. */
   readonly certificate?: Certificate | undefined
 }
 
@@ -32,7 +35,10 @@ export interface RunningDashboard {
   close(): Promise<void>
 }
 
-/** Serves the dashboard until `close` is called. */
+/**
+ * Serves the dashboard until `close` is called. Fails with `conflict` if the port is in use, `permission` if it is
+ * privileged, `usage` if this machine lacks the address, and otherwise `unexpected`.
+ */
 export function startDashboard(
   autopilot: Autopilot,
   site: Site,
@@ -90,7 +96,7 @@ function tlsServer(app: Hono, {cert, key}: Certificate): Listener {
       secure.emit('connection', socket)
     })
   })
-  // Node enforces its time limits for slow requests only after this event.
+  // Node's HTTPS server enforces its timeouts for slow requests only after a `listening` event.
   server.once('listening', () => secure.emit('listening'))
   const disconnect = (): void => {
     secure.close(() => {})
@@ -104,13 +110,13 @@ function asFailure({code, message}: NodeJS.ErrnoException, address: string): Fai
   const cannot = `cannot listen on ${address}`
   if (code === 'EADDRINUSE')
     return failure('conflict', `${cannot}: the port is in use`, {
-      hint: 'Choose another one, e.g. --listen 127.0.0.1:8418',
+      hint: 'Choose another port, e.g. --listen 127.0.0.1:8418',
     })
   if (code === 'EACCES')
     return failure('permission', `${cannot}: permission denied`, {hint: 'Choose a port above 1023 with --listen'})
   if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND')
-    return failure('usage', `${cannot}: this computer does not have this address`, {
-      hint: 'Choose another with --listen',
+    return failure('usage', `${cannot}: this machine does not have this address`, {
+      hint: 'Choose another address with --listen',
     })
   return failure('unexpected', `${cannot}: ${message}`)
 }

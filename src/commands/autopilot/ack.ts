@@ -7,7 +7,7 @@ import {dryRunFlag} from '../../cli/flags.js'
 import {previewsOf, showResults} from '../../cli/output/results.js'
 
 export default class AutopilotAck extends AutopilotCommand {
-  static override summary = 'Acknowledge a finding and release its hold.'
+  static override summary = 'Acknowledge a finding and release its held backup.'
   static override description = [
     'Closes a finding that `homelab autopilot status` lists, such as deleted files or a disk that is excluded from the backup. All checks stay active, so a further change opens a new finding.',
     'If the finding holds a backup, the retention policy may delete that backup after the next backup run. Restore anything that you still need first.',

@@ -48,7 +48,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
   protected override readonly needsCurrentFile = true
 
-  /** The cluster that the autopilot file names. */
+  /** Connects to the cluster in the config file instead of the current context. */
   override settings(): ReturnType<AutopilotCommand['settings']> {
     return this.clusterContext().then((context) => this.unwrap(context))
   }
@@ -66,7 +66,9 @@ export default class AutopilotDeploy extends AutopilotCommand {
     }
 
     if (record !== undefined && record.name !== name)
-      await this.warning(`this config file is also deployed to ${record.name}; remove that, or every job runs twice`)
+      await this.warning(
+        `this config file is also deployed to ${record.name}; remove that deployment, or every job will run twice`,
+      )
     return this.deploy(name, this.unwrap(found), flags)
   }
 
@@ -85,11 +87,13 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const access = {grants, revoked, sideEffects: sideEffects(grants, needs.facts.release)}
     for (const service of needs.notFound) await this.warning(`${service} gets no privileges: its guest was not found`)
     for (const service of needs.unread)
-      await this.warning(`cannot read the guest of ${service}, so its restores get no storages and bridges`)
+      await this.warning(
+        `cannot read the guest of ${service}, so the API token gets no access to the storages and bridges needed to restore it`,
+      )
     const steps = [
       plan.text,
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
-      `${settings.file} with the secrets that it names`,
+      `${settings.file} with the secrets that it refers to`,
       sshPlan(settings, needs, granted).join('\n'),
     ]
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
@@ -97,8 +101,10 @@ export default class AutopilotDeploy extends AutopilotCommand {
     await confirm(this, 'Install the autopilot there?', flags)
     this.progress.start(`deploy ${name}`)
     await this.unwrap(plan.apply(options))
-    const container = (await this.unwrap(deployedContainer(pve, name))) ?? this.fail('not-found', `${name} is gone`)
-    // With `guests: all`, a new container is a service too.
+    const container =
+      (await this.unwrap(deployedContainer(pve, name))) ??
+      this.fail('not-found', `the container ${name} no longer exists`)
+    // Reload the guest list: with `guests: all`, the new container is a service too.
     this.forgetGuests()
     const deployment = new Deployment(await this.parts(flags), await this.autopilotFile(), container)
     const {token, ...deployed} = await this.unwrap(deployment.install(program))

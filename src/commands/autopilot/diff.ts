@@ -26,7 +26,7 @@ export default class AutopilotDiff extends AutopilotCommand {
   }
 
   protected override readonly needsGuests = false
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotDiff)
@@ -52,7 +52,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     this.note(`${chosen} from ${asTime(time)} (${shortBackupId(backup.id)})`)
     const typed = this.globals.context
     if (typed !== undefined && context !== undefined && typed !== context)
-      await this.warning(`the export is of the context ${context}, but it is compared with ${typed}`)
+      await this.warning(`the export was made from the context ${context}, but it is compared with ${typed}`)
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
     return this.present(

@@ -16,7 +16,7 @@ export default class AutopilotDrill extends RecoveryCommand {
   static override description = [
     'A drill is a list of recovery steps, defined under `drills` in the autopilot config file. Each restore step of a drill runs a restore test, which leaves the original service untouched. Each manual step of a recovery drill asks you to confirm that you have done it.',
     'The report of the recovery drill is printed as Markdown. To continue an interrupted drill, use `homelab autopilot resume`.',
-    'The built-in drill `recover` prints the plan of `homelab autopilot recover` as if all guests and files were lost, and changes nothing. Its exit code is 10 if something would not come back.',
+    'The built-in drill `recover` prints the plan of `homelab autopilot recover` as if all guests and files were lost, and changes nothing. Its exit code is 10 if something could not be recovered.',
   ].join('\n\n')
   static override examples = [
     {
@@ -49,7 +49,7 @@ export default class AutopilotDrill extends RecoveryCommand {
     if (steps.length === 0) return this.present({drill: drill.name, steps}, {text: 'nothing to do'})
     if (flags['dry-run']) return this.present({dryRun: true, drill: drill.name, steps}, {text: steps.join('\n')})
     const [manual] = steps.filter((step) => isManual(step))
-    // Asks about the manual steps first, before hours are spent on restores.
+    // Fail early if manual steps need a terminal, before hours are spent on restores.
     if (manual !== undefined && !this.prompt.possible) await this.unwrap(this.prompt.confirm(manual, '--skip-manual'))
     const autopilot = await this.open()
     const restored = services.filter(({name}) => steps.includes(name))

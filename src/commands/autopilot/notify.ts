@@ -66,8 +66,8 @@ export default class AutopilotNotify extends AutopilotCommand {
       nameKey: 'id',
       empty:
         channels.length === 0
-          ? `nothing is reported yet; add a channel to notifications in ${file}`
-          : 'no messages waiting',
+          ? `no alerts are sent, because ${file} has no notification channel; to add one: homelab autopilot add alert`
+          : 'no notifications are queued',
     })
   }
 
@@ -101,19 +101,19 @@ export default class AutopilotNotify extends AutopilotCommand {
         {key: 'text'},
       ],
       nameKey: 'id',
-      empty: 'no message was sent yet',
+      empty: 'no notification has been sent yet',
     })
   }
 
   private async sendTest(name: string): Promise<void> {
     const {channels, file} = await this.fileAlone()
-    const channel = channels.find((one) => one.name === name)
+    const channel = channels.find((known) => known.name === name)
     if (channel === undefined) {
       return this.fail('not-found', `channel "${name}" not found in ${file}`, {
         hint:
           channels.length === 0
             ? `Add a channel to notifications, e.g. {type: ntfy, url: 'https://ntfy.sh/my-lab'}`
-            : `Channels: ${channels.map((one) => one.name).join(', ')}`,
+            : `Channels: ${channels.map((known) => known.name).join(', ')}`,
       })
     }
 

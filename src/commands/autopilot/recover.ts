@@ -22,11 +22,11 @@ import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 
 export default class AutopilotRecover extends RecoveryCommand {
-  static override summary = 'Rebuild the whole homelab from its backups.'
+  static override summary = 'Rebuild your homelab from its backups.'
   static override description = [
     'Shows one plan, and then restores the cluster settings, the guests, the files and the Docker services to the cluster of the current context. The services are started in the order of `depends_on`, and the autopilot config file is installed last. A recovery never overwrites an existing guest or a folder with other data.',
     'After a break-in, use `--before`. The recovery then uses only backups that arrived before that time, from the chosen destination and from immutable ones, and does not install the old signing key.',
-    'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service is back. With `--dry-run`, the exit code is 10 if the plan would not bring everything back.',
+    'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service is recovered. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --dry-run',
@@ -66,7 +66,8 @@ export default class AutopilotRecover extends RecoveryCommand {
     const autopilot = withCutoff(await this.openWith(settings, 'read'), withGuests, opened.destination)
     const carryOut = async (run: string): Promise<object> => {
       const report = await this.carryOut(autopilot, opened, run)
-      // Only a person can know that the old autopilot no longer runs. After a break-in, the secrets must be replaced first.
+      // Always ask before starting the new autopilot, because only the user knows that the old one has stopped. After a
+      // break-in, the secrets must be replaced first.
       if (!flags.yes && cutoff === undefined) await this.offerStart(autopilot, opened, run, report)
       return report
     }
@@ -85,7 +86,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     const [problem] = plan.problems
     if (problem !== undefined) {
       this.fail('refused', `cannot start the recovery: ${problem.subject}: ${problem.message}`, {
-        hint: problem.hint ?? 'Solve the problems of the plan, or change it with --map or --only',
+        hint: problem.hint ?? 'Fix the problems listed in the plan, or change the plan with --map or --only',
         details: {problems: plan.problems},
       })
     }
@@ -106,14 +107,16 @@ export default class AutopilotRecover extends RecoveryCommand {
     const {cwd} = this.runtime
     if (kit !== undefined) return {kit: path.resolve(cwd, kit)}
     if (from !== undefined) return {from: /^\.\.?(?:\/|$)/.test(from) ? path.resolve(cwd, from) : from}
-    return this.fail('usage', 'missing source of the recovery', {hint: 'Use --kit FILE, or --from DESTINATION'})
+    return this.fail('usage', 'missing backup source for the recovery', {hint: 'Use --kit FILE, or --from DESTINATION'})
   }
 
-  /** Returns the recovery that was interrupted. Fails with `locked` if another process is still working on it. */
+  /** Returns the run ID of an interrupted recovery. Fails with `locked` if another process is still working on it. */
   #unfinished({state}: Autopilot): string | undefined {
     const run = unfinishedRecovery(state)
     if (run !== undefined && state.activeRuns().has(run))
-      this.fail('locked', `the recovery ${run} is in progress`, {hint: `To see it: homelab autopilot runs ${run}`})
+      this.fail('locked', `the recovery ${run} is in progress`, {
+        hint: `To see its progress: homelab autopilot runs ${run}`,
+      })
     return run
   }
 

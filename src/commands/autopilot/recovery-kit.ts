@@ -9,7 +9,7 @@ import {confirmFlags, textFlag} from '../../cli/flags.js'
 export default class AutopilotRecoveryKit extends AutopilotCommand {
   static override summary = 'Print the instructions and passwords for disaster recovery.'
   static override description = [
-    'The recovery kit opens one backup destination: it contains its address, its password and the signing key. `homelab autopilot recover --kit` reads everything else from the recovery bundle at that destination.',
+    'The recovery kit opens one backup destination: the kit contains the address and password of that destination, and the signing key. `homelab autopilot recover --kit` reads everything else from the recovery bundle at that destination.',
     'Print the recovery kit on paper and keep it in another building. An encrypted backup cannot be restored without its password.',
   ].join('\n\n')
   static override examples = [
@@ -32,18 +32,21 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     const autopilot = await this.open()
     await confirm(this, 'Print the passwords of all backups?', flags)
     const {kit, remember} = await this.unwrap(recoveryKit(autopilot, this.environment, flags.destination))
-    for (const item of kit.missing) await this.warning(`the kit lacks ${item}`)
+    for (const item of kit.missing) await this.warning(`the recovery kit lacks ${item}`)
     const text = flags.html ? (await import('../../autopilot/cli/recover/kit-page.js')).kitPage(kit) : kitText(kit)
     if (flags.to !== undefined) {
       const file = path.resolve(this.runtime.cwd, flags.to)
       this.unwrap(saveKit(file, text, this.environment))
       remember()
-      return this.present({file}, {text: `${file} written. Keep it away from this machine.`, nameKey: 'file'})
+      return this.present(
+        {file},
+        {text: `${file} written. Store the recovery kit somewhere other than this machine.`, nameKey: 'file'},
+      )
     }
 
     protectOutput()
     remember()
-    this.note('print it, and delete the file: on this computer, it is lost when you need it')
+    this.note('print the recovery kit, then delete the file: a kit stored on this machine would be lost with it')
     return this.present(kit, {text: text.trimEnd()})
   }
 }

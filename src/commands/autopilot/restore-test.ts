@@ -7,8 +7,8 @@ import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/comma
 export default class AutopilotRestoreTest extends AutopilotCommand {
   static override summary = 'Test that backups can be restored.'
   static override description = [
-    'Tests the latest backups by restoring them, without touching the original services. If you name no services, the command tests the backups of the services whose turn is next.',
-    'A restore test restores a VM or container as a temporary guest with no network. A restore test starts its temporary guest only after verifying that the guest is isolated. A restore test runs the health checks of the service inside the temporary guest, then deletes that guest. The temporary guests of restore tests use the VMIDs in the setting restore_testing.vmid_range.',
+    'Tests the latest backups by restoring them, without touching the original services. If you name no services, the command tests the backups of the services that are next in the rotation.',
+    'A restore test restores a VM or container as a temporary guest with no network. The test verifies that the guest is isolated, starts it, runs the health checks of the service inside it, and then deletes it. Temporary guests use the VMIDs in restore_testing.vmid_range.',
     'A restore test of files restores them to a temporary folder and compares them with the backup.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> nextcloud']

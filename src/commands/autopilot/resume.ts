@@ -38,7 +38,7 @@ interface Resumable {
   resume(run: string, options: BackupOptions): Promise<Result<RunResult<object>, Failure>>
 }
 
-/** Kinds of runs that need only the autopilot to be continued, and no other flags. */
+/** The kinds of runs that can be resumed without any extra flags. */
 const KINDS: Readonly<
   Record<
     Exclude<RunKind, 'drill' | 'recover' | 'upgrade'>,
@@ -80,7 +80,7 @@ export default class AutopilotResume extends AutopilotCommand {
     const {state: recorded} = await this.openWith(await this.fileAlone(), 'read')
     const recovery = unfinishedRecovery(recorded)
     if (recovery !== undefined && (args.run ?? recovery) === recovery) {
-      // The restores of a recovery are runs too, and the recovery continues them in their order.
+      // Hand over to `recover`, which resumes the recovery's individual restore runs in the right order.
       const typed = this.argv.filter((word) => word !== args.run)
       const rest = typed.filter((word, index) => !word.startsWith('--parallel') && typed[index - 1] !== '--parallel')
       await this.handOver('autopilot:recover', [...recoveryArguments(recorded, recovery), ...rest])
@@ -89,9 +89,9 @@ export default class AutopilotResume extends AutopilotCommand {
 
     const found = await this.open('create')
     const unfinished = runHistory(found.state, RECENT_RUNS).filter(({open}) => open > 0)
-    // What is half restored is not backed up, so a newer backup could not be continued before.
+    // Resume a restore first, because a half-restored service blocks its own backups.
     const run = args.run ?? (unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0])?.run
-    if (run === undefined) return this.present(resultsOf([], 0), {text: 'no unfinished run'})
+    if (run === undefined) return this.present(resultsOf([], 0), {text: 'no unfinished run to resume'})
     const autopilot = await this.openFor(run, found)
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
@@ -113,7 +113,7 @@ export default class AutopilotResume extends AutopilotCommand {
 
     if (kind === 'recover')
       return this.fail('refused', `the recovery ${run} has ended`, {
-        hint: 'To retry its failed steps, run its command again',
+        hint: 'To retry the failed steps, run the same recover command again',
       })
 
     if (kind === 'upgrade') {

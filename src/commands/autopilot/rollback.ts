@@ -25,7 +25,7 @@ export default class AutopilotRollback extends AutopilotCommand {
     ...dryRunFlag,
     'restore-data': Flags.boolean({
       description:
-        'If a Compose project does not work with its old images, restore the backup from before the update without asking. --yes alone never does that.',
+        'If a Compose project does not work with its old images, restore the backup from before the update without asking. --yes alone never restores the backup.',
     }),
   }
 

@@ -56,7 +56,7 @@ export default class AutopilotRuns extends AutopilotCommand {
   }
 }
 
-/** Rows for a table that say what a step did, and when. */
+/** Returns a table row for each phase of a step, with its time. */
 function phaseRows({phases = []}: StepRow): StepRow[] {
   return phases.map(({text, time}) => ({
     service: '',

@@ -18,7 +18,7 @@ import type {KnownGuest} from '../../autopilot/settings/known-guest.js'
 import {NO_CHANNEL} from '../../autopilot/settings/notification.js'
 import type {AutopilotSettings} from '../../autopilot/settings/settings.js'
 
-/** Time for running work to record its state when the daemon is stopped. */
+/** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
 
 export default class AutopilotServe extends CredentialCommand {
@@ -56,7 +56,7 @@ export default class AutopilotServe extends CredentialCommand {
     this.onClose(() => daemons.unregister())
     const reader = {
       load: (guests?: readonly KnownGuest[]) => this.load({...(guests && {guests}), onUnapproved() {}}),
-      // The state stays where it is until the next start.
+      // Ignore a changed `state_dir` until the daemon restarts.
       open: ({stateDir: _, ...settings}: AutopilotSettings) =>
         this.openWith({...settings, ...defined({stateDir: autopilot.settings.stateDir})}, 'create'),
     }
@@ -107,7 +107,8 @@ export default class AutopilotServe extends CredentialCommand {
     for (const warning of autopilot.settings.warnings) await this.warning(warning)
     const working = daemon.run(this.signal)
     if (!this.signal.aborted) await new Promise((resolve) => this.signal.addEventListener('abort', resolve))
-    if (this.runtime.stdout.isTTY) this.note('stopped: nothing is backed up or checked until the next start')
+    if (this.runtime.stdout.isTTY)
+      this.note('stopped: no backups or health checks will run until you start the daemon again')
     this.daemonLog.write('stopping')
     await server.close()
     // Interrupted runs record their progress, and are continued at the next start.

@@ -12,7 +12,7 @@ export default class AutopilotStart extends AutopilotCommand {
   static override args = {service: Args.string({description: 'Services to start.', ignoreStdin: true, required: true})}
   static override strict = false
 
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotStart)

@@ -46,7 +46,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const {catalog, health, settings, timing} = autopilot
     const asked = args.service === undefined ? settings.services : await this.named(settings.services, [args.service])
     this.progress.start('check the backups')
-    // After a loss, the backups of services that are no longer backed up count as well.
+    // With --lost, include services whose backups are now disabled, because their old backups may survive.
     const services = asked.filter(({backup, name}) => backup || (flags.lost !== undefined && catalog.hasReplicas(name)))
     const copies = copyTargets(settings, services)
     const stored = asked.filter((service) => service.isGone || services.includes(service))
@@ -54,7 +54,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     await refreshTargets(autopilot, [...primaries, ...copies, ...bundleTargets(settings)], INTERACTIVE_BYTES)
     await reviewRestoreAccess(autopilot)
     this.progress.stop()
-    // A service in a change that is not approved has no backups. Without the daemon, no alert says so.
+    // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
+    // reports that.
     if (settings.approved?.isCurrent === false) this.endWith(EXIT_CODES['check-failed'])
     if (flags.lost !== undefined)
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
@@ -75,7 +76,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'type'},
         {key: 'state', default: false},
         {key: 'daemon', default: false},
-        // The health of services is known only after `autopilot check`.
+        // Hide the health column until the daemon or `autopilot check` has recorded a result.
         {key: 'health', default: rows.some(({health}) => health !== undefined)},
         {key: 'checkedAt', format: asTime, default: false},
         {key: 'backup', format: (_backup, row) => backupVerdict(row)},
@@ -101,9 +102,9 @@ export default class AutopilotStatus extends AutopilotCommand {
         },
         {key: 'problem', isText: true, isFootnote: true},
       ],
-      empty: 'no services in the autopilot file',
+      empty: 'no services in the config file',
     })
-    // The table is printed after this method returns, and the findings belong below it.
+    // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
     const findings = this.format === 'table' ? [...openFindingLines(rows, problems), ...notTestableLines(rows)] : []
     if (findings.length > 0) this.onClose(() => this.note(findings.join('\n')))
@@ -116,14 +117,14 @@ export default class AutopilotStatus extends AutopilotCommand {
       columns: [
         {key: 'service'},
         {key: 'state', default: false},
-        {key: 'isThere', header: 'ITSELF', format: (isThere) => (isThere === true ? 'still there' : 'lost')},
+        {key: 'isThere', header: 'ORIGINAL', format: (isThere) => (isThere === true ? 'survives' : 'lost')},
         {key: 'place', header: 'BACKUP IN'},
         {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
         {key: 'time', format: asTime, default: false},
         {key: 'problem', isText: true, isFootnote: true, default: rows.some(({problem}) => problem !== undefined)},
       ],
       nameKey: 'service',
-      empty: 'no services in the autopilot file',
+      empty: 'no services in the config file',
     })
   }
 }

@@ -14,7 +14,7 @@ export default class AutopilotStop extends AutopilotCommand {
   static override args = {service: Args.string({description: 'Services to stop.', ignoreStdin: true, required: true})}
   static override strict = false
 
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotStop)

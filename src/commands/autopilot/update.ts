@@ -45,9 +45,11 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const {file, services: all} = await this.autopilotFile()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
-    // Without this message, services that are never updated would look up to date.
+    // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
     if (services.length === 0) {
-      this.note(`no service is set up for updates; to change that, add e.g. update: {strategy: apt} to one in ${file}`)
+      this.note(
+        `no service is set up for updates; to change that, add e.g. update: {strategy: apt} to a service in ${file}`,
+      )
       return this.present(flags.check ? [] : resultsOf([], 0), {text: ''})
     }
 
@@ -65,7 +67,9 @@ export default class AutopilotUpdate extends AutopilotCommand {
     if (flags.check) return this.list(autopilot, services, parallel)
     const names = services.map(({name}) => name)
     for (const {run, service} of interruptedSteps(autopilot.state, 'update', names))
-      this.note(`run ${run} has not finished the update of ${service}; to continue it: homelab autopilot resume ${run}`)
+      this.note(
+        `run ${run} has not finished the update of ${service}; to resume the run: homelab autopilot resume ${run}`,
+      )
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
       runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
     )
@@ -73,7 +77,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
   private async list(autopilot: Autopilot, services: readonly ServiceSettings[], parallel: number): Promise<object> {
     const runs = autopilot.part(UpdateRuns)
-    this.progress.start(`look for updates of ${counted(services.length, 'service')}`)
+    this.progress.start(`check for updates of ${counted(services.length, 'service')}`)
     const checked = await fanOut(
       services,
       ({name}) => name,
@@ -82,7 +86,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     )
     this.progress.stop()
     await this.deliver(autopilot)
-    // A list from some of the package sources is shown, but it is no complete check.
+    // If some package sources could not be read, show the updates found but count the check as failed.
     const outcomes = checked.map((result): TargetResult<unknown> => {
       const error = result.ok ? unreadFailure(result.value) : undefined
       return error === undefined ? result : {target: result.target, ok: false, error}
@@ -92,7 +96,9 @@ export default class AutopilotUpdate extends AutopilotCommand {
     for (const {error, target} of failed)
       await this.warning(`${target}: ${error.message}${error.hint === undefined ? '' : `. ${error.hint}`}`)
     const unchecked = services.length - (outcomes.length - failed.length)
-    const rows = checked.flatMap((one) => (one.ok ? one.value.map((update) => ({service: one.target, ...update})) : []))
+    const rows = checked.flatMap((result) =>
+      result.ok ? result.value.map((update) => ({service: result.target, ...update})) : [],
+    )
     return this.present(rows, {
       columns: [
         {key: 'service'},

@@ -57,10 +57,10 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     const chosen = await this.unwrap(nodes.choose(argv as string[]))
     const upgrades = new NodeUpgrades(autopilot, nodes)
     this.unwrap(upgrades.unfinished(chosen))
-    // All nodes are checked first, so that most problems show before anything is changed.
+    // Check all nodes first, so that most problems are found before anything changes.
     this.progress.start(`check ${counted(chosen.length, 'node')}`)
     const plans = await fanOut(chosen, String, (node) => nodes.plan(node, rules), {parallel: 4, signal: this.signal})
-    const found = plans.map((one) => (one.ok ? one.value : this.fail(one.error)))
+    const found = plans.map((plan) => (plan.ok ? plan.value : this.fail(plan.error)))
     this.progress.stop()
     const text = found.map((plan) => upgradePlanText(plan)).join('\n')
     if (flags['dry-run']) return showResults(this, previewsOf(plans), chosen.length, {text})

@@ -59,7 +59,7 @@ describe('autopilot', () => {
     const inFolder = (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: home, cwd: here})
     const ignored = await inFolder('autopilot', 'validate')
     expect(ignored.exitCode).to.equal(5)
-    expect(ignored.json().error.hint).to.equal(`To use it: homelab config trust ${here}/homelab-autopilot.yaml`)
+    expect(ignored.json().error.hint).to.equal(`To approve the config file: homelab config trust ${here}/homelab-autopilot.yaml`)
     const approved = await inFolder('config', 'trust', 'homelab-autopilot.yaml', '--yes')
     expect([approved.exitCode, approved.stderr]).to.deep.equal([0, 'services: []\n'])
     expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(0)
@@ -515,7 +515,7 @@ describe('autopilot', () => {
     fs.writeFileSync(`${home}/go`, '')
     const refused = await run('resume', id, '--file', other)
     expect([refused.exitCode, refused.result.error.hint]).to.deep.equal([
-      ...[8, `To continue it: homelab autopilot resume ${id} --file ${photos}`],
+      ...[8, `To resume the run: homelab autopilot resume ${id} --file ${photos}`],
     ])
     const {exitCode, result} = await run('resume')
     expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
@@ -555,7 +555,7 @@ describe('autopilot', () => {
     const {run: id} = (await run('backup', 'run', '--file', here)).result
     const {exitCode, result} = await run('resume', id)
     expect([exitCode, result.error.hint]).to.deep.equal([
-      ...[8, `To continue it: homelab autopilot resume ${id} --file ${here}`],
+      ...[8, `To resume the run: homelab autopilot resume ${id} --file ${here}`],
     ])
   })
 

@@ -120,7 +120,7 @@ dpkg: error processing package pve-manager (--configure):
   it('shows what would be installed, and who would move where', async () => {
     const {stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups', '--dry-run', '-o', 'table')
     expect(stdout).to.equal(`pve2: 1 update: pve-manager 8.4.1
-  To move, and back afterwards:
+  Guests to migrate off the node and back:
     git (VM 101): pve2 -> pve1, online, 4 GiB
 `)
     expect(lab.counts()['pve2']).to.deep.equal([0, 0])

@@ -292,7 +292,7 @@ describe('autopilot recover', () => {
       for (const flags of ['--only db', '--yes'])
         expect((await run('new', `autopilot recover --kit kit.yaml ${flags}`)).stderr).not.to.contain('Has the old')
       const {stderr, stdout} = await run('new', 'autopilot recover --kit kit.yaml', EXIT_CODES['not-supported'])
-      expect(stdout).to.contain('Services that are back: 3 of 3')
+      expect(stdout).to.contain('Services recovered: 3 of 3')
       expect(stderr).to.match(/Has the old autopilot[^]*systemd does not run/)
     } finally {
       clearInterval(typing)

@@ -73,7 +73,7 @@ describe('autopilot update', () => {
   it('updates containers on their node, and undoes that on demand', async () => {
     const vmid = lab.configure(GOOD, {}, {name: 'dns', type: 'lxc'})
     expect(await lab.text('update', 'dns')).to.equal(
-      'dns: 1 update: shop 2.0\n  to undo it: homelab autopilot rollback dns\n',
+      'dns: 1 update: shop 2.0\n  to undo the update: homelab autopilot rollback dns\n',
     )
     expect(await lab.text('update', 'dns')).to.equal('dns: up to date\n')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])

@@ -106,7 +106,7 @@ describe('the setup of ESXi hosts', () => {
     const recover = ['recover', '--kit', lab.at('kit.yaml'), '--yes']
     expect((await lab.start(recover)).stdout)
       .to.contain('the guest exists')
-      .and.not.to.contain('Not back')
+      .and.not.to.contain('Not recovered')
     expect(lab.host.vm('web').read()).to.equal('newer')
     await lab.host.delete(vm)
     await lab.run(recover)

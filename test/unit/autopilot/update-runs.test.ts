@@ -94,9 +94,9 @@ describe('update runs', () => {
 
   it('say so when they update without a backup, also in a dry run', async () => {
     const preview = async () => updatePreviewText((await previewUpdate(lab.autopilot, service))._unsafeUnwrap())
-    expect(await preview()).to.contain('would back it up to')
+    expect(await preview()).to.contain('would back up the service to')
     configure(COMPOSE, {backup: false})
-    expect(await preview()).to.contain('would not back it up')
+    expect(await preview()).to.contain('would not back up the service')
     expect((await update()).text).to.contain('updated without a backup')
     expect(backupRuns()).to.deep.equal([])
   })

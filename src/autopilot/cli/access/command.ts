@@ -4,7 +4,7 @@ import {AutopilotCommand} from '../command.js'
 import type {ServeFlags} from '../serve.js'
 import {CredentialFiles} from './credentials.js'
 
-/** Base of commands that use the dashboard's tokens or TLS certificate. */
+/** Base class for commands that use the dashboard's tokens or TLS certificate. */
 export abstract class CredentialCommand extends AutopilotCommand {
   protected async credentials(): Promise<CredentialFiles> {
     const {uid, unique} = this.environment

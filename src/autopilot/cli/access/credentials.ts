@@ -12,7 +12,9 @@ const SECRET = /^[\w-]{43}$/
 const NAME = /^[\da-z][\w-]{0,62}$/i
 const DASHBOARD = 'dashboard-token'
 const METRICS = 'metrics-token'
-/** Tokens that the daemon creates. Their files hold the secret itself, because it is never printed to a log. */
+/**
+ * Tokens that the daemon creates itself. They are stored unhashed, because the user has to read them from their files.
+ */
 const BUILT_IN: ReadonlyMap<string, Scope> = new Map([
   [DASHBOARD, 'act'],
   [METRICS, 'metrics'],
@@ -32,17 +34,22 @@ export interface CredentialOptions extends Pick<AppEnvironment, 'uid' | 'unique'
   /** Names of the services that have a push check. */
   readonly pushServices: readonly string[]
   now(): number
-  /** Called if a file cannot be used. The daemon continues in memory, because backups do not need the dashboard. */
+  /**
+   * Called if a credential file cannot be read or written. The daemon then keeps the secret in memory and continues.
+   */
   onUnsaved?(problem: string): void
 }
 
 const newSecret = (): string => randomBytes(32).toString('base64url')
-/** Service names can contain any character. */
+/** Returns the path of a service's push secret. The name is hashed, because service names can contain any character. */
 const pushFile = (service: string): string => `access/push/${createHash('sha256').update(service).digest('hex')}`
 
-/** The tokens, push secrets and logouts of an autopilot. Each is a file in the state folder, so that changes need no lock. */
+/**
+ * Stores the dashboard's tokens, push secrets and logouts. Each has its own file in the state folder, so changes need
+ * no lock.
+ */
 export class CredentialFiles implements Credentials {
-  /** The last secret of each file, for times in which the file cannot be read. */
+  /** The last secret read from each file, as a fallback while that file is unreadable. */
   readonly #known = new Map<string, string>()
   readonly #unsaved = new Set<string>()
   readonly #ended = new Set<string>()
@@ -54,7 +61,8 @@ export class CredentialFiles implements Credentials {
 
   /** Creates the built-in tokens and the push secrets that are missing, and returns the dashboard token. */
   prepare(): string {
-    // Versions without a metrics token derived push URLs from the dashboard token. Scripts still use those URLs.
+    // Versions without a metrics token derived push URLs from the dashboard token. Keep those URLs, because scripts use
+    // them.
     const isUpgrade = fs.existsSync(this.#path(DASHBOARD)) && !fs.existsSync(this.#path(METRICS))
     const token = this.#secret(DASHBOARD)
     for (const service of this.options.pushServices) {
@@ -89,7 +97,7 @@ export class CredentialFiles implements Credentials {
     this.#write(ENDED_SESSIONS, lines.join('\n')).orTee(({message}) => this.options.onUnsaved?.(message))
   }
 
-  /** Lists everything that can be revoked, without secrets. */
+  /** Lists all tokens and push secrets that can be revoked, without their secret values. */
   list(): readonly TokenRow[] {
     const builtIn = [...BUILT_IN].map(([name, scope]) => ({name, scope, file: this.#path(name)}))
     return [
@@ -99,7 +107,10 @@ export class CredentialFiles implements Credentials {
     ]
   }
 
-  /** Creates a token, and returns its secret, which is not stored. Fails with `usage` or `conflict` because of the name. */
+  /**
+   * Creates a token and returns its secret; only the hash is stored. Fails with `usage` if the name is invalid,
+   * `conflict` if it is taken, and `unexpected` if the file cannot be written.
+   */
   create(name: string, scope: Scope): Result<string, Failure> {
     if (!NAME.test(name))
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
@@ -114,7 +125,10 @@ export class CredentialFiles implements Credentials {
     return this.#write(`${CREATED}/${name}`, JSON.stringify(record)).map(() => secret)
   }
 
-  /** Deletes a created token, or replaces the secret of a built-in token or a push URL. Fails with `not-found`. */
+  /**
+   * Deletes a user-created token, or replaces the secret of a built-in token or a push URL. Fails with `not-found` for
+   * an unknown name, and `unexpected` if the file cannot be written.
+   */
   revoke(name: string): Result<TokenRow, Failure> {
     const row = this.list().find((token) => token.name === name)
     if (row === undefined)
@@ -124,7 +138,7 @@ export class CredentialFiles implements Credentials {
       return ok(row)
     }
 
-    // The push URLs of an earlier version must be saved before the token that they derive from is replaced.
+    // Older versions derived push URLs from the dashboard token, so save those URLs before the token is replaced.
     this.prepare()
     const file = row.scope === 'push' ? pushFile(name.slice('push:'.length)) : name
     return this.#write(file, newSecret()).map(() => row)
@@ -146,7 +160,7 @@ export class CredentialFiles implements Credentials {
     return lines.filter(([expiresAt]) => Number(expiresAt) > this.options.now())
   }
 
-  /** Returns the secret in a file, and creates the file on first use. */
+  /** Returns the secret stored in a credential file. Generates the secret and the file on first use. */
   #secret(name: string, initial?: string): string {
     const read = Result.fromThrowable(() => this.#read(name))()
     const stored = read.unwrapOr(undefined)
@@ -159,11 +173,11 @@ export class CredentialFiles implements Credentials {
     if (known !== undefined && (stored === undefined || this.#unsaved.has(name))) return known
     const secret = initial ?? newSecret()
     this.#known.set(name, secret)
-    // A file that cannot be read now may still hold the right secret, so it is not replaced.
+    // Never overwrite an unreadable credential file, because it may still hold the valid secret.
     const saved = read.mapErr((error) => this.#failure(name, error)).andThen(() => this.#write(name, secret))
     if (saved.isErr()) {
       this.#unsaved.add(name)
-      this.options.onUnsaved?.(`${saved.error.message}. Fix that and restart`)
+      this.options.onUnsaved?.(`${saved.error.message}. Fix the problem, and restart the daemon`)
     }
 
     return secret
@@ -177,7 +191,7 @@ export class CredentialFiles implements Credentials {
     const write = (): void => {
       fs.mkdirSync(path.dirname(this.#path(name)), {recursive: true, mode: 0o700})
       replaceFile(this.#path(name), `${text}\n`, this.options.unique())
-      if (this.#read(name) === '') throw new Error('the file system does not keep the file private')
+      if (this.#read(name) === '') throw new Error('the file system does not support private file permissions')
     }
 
     return Result.fromThrowable(write, (error) => this.#failure(name, error))()
@@ -203,9 +217,9 @@ export function readDashboardToken(folder: string, uid: number | undefined): Res
 }
 
 /**
- * Returns the trimmed text of a file with a secret; undefined if it is missing. The text is empty if other users can read the file
- * or have put it there.
- * @throws errors of the file system
+ * Returns the trimmed content of a secret file; undefined if the file is missing. Returns an empty string if another
+ * user owns the file or can access it.
+ * @throws file system errors
  */
 export function readPrivateFile(file: string, uid: number | undefined): string | undefined {
   const stats = fs.statSync(file, {throwIfNoEntry: false})

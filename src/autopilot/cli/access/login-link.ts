@@ -47,9 +47,9 @@ export function dashboardLogin(autopilot: Autopilot, uid: number | undefined): R
 }
 
 interface StartupLogin {
-  /** The dashboard token. */
+  /** The permanent dashboard token, which signs the login links. */
   readonly token: string
-  /** The state folder. */
+  /** Path of the autopilot's state folder. */
   readonly folder: string
   /** ` --file FILE` for suggested commands, or an empty string. */
   readonly fileWords: string

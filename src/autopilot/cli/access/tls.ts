@@ -12,11 +12,11 @@ import {addressOf, CERTIFICATE_FILE, namesOf, type ServeFlags} from '../serve.js
 import {readPrivateFile} from './credentials.js'
 
 const KEY_FILE = 'dashboard-key.pem'
-/** Clients pin the certificate, so every renewal is manual work. */
+/** The self-signed certificate is long-lived, because clients pin it and must be reconfigured after each renewal. */
 const VALID_DAYS = 3650
 
 export interface TlsOptions extends Pick<AppEnvironment, 'cwd' | 'uid' | 'unique'> {
-  /** The state folder. */
+  /** Path of the autopilot's state folder. */
   readonly folder: string
   readonly now: number
   onUnsaved(problem: string): void
@@ -33,7 +33,7 @@ function readCertificate(certFile: string, keyFile: string): Result<Certificate,
   const read = (): Certificate | undefined =>
     pairOf(fs.readFileSync(certFile, 'utf8'), fs.readFileSync(keyFile, 'utf8'))
   const cannot = `cannot use --tls-cert ${certFile} with --tls-key ${keyFile}`
-  const hint = 'Give a certificate and its unencrypted private key, both in PEM format'
+  const hint = 'Pass a certificate and its unencrypted private key, both in PEM format'
   return Result.fromThrowable(read, (error) =>
     failure('usage', `${cannot}: ${(error as Error).message}`, {hint}),
   )().andThen((pair) =>
@@ -44,7 +44,8 @@ function readCertificate(certFile: string, keyFile: string): Result<Certificate,
 /** Returns the self-signed certificate in the state folder, and creates it if necessary. */
 async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Promise<Certificate> {
   const {folder, now, uid, unique} = options
-  // Detected addresses can change with every start, e.g. in Docker, so only names in the flags cause a new certificate.
+  // Detected IP addresses can change at every start, e.g. in Docker, so only a new `--host` or `--listen` name replaces
+  // the certificate.
   const {host} = addressOf(flags.listen)
   const detected = namesOf(host, [])
   const required = [...(flags.host ?? []), ...detected.filter((name) => name === host)]
@@ -60,7 +61,7 @@ async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Pro
     replaceFile(certFile, `${created.cert}\n`, unique())
   } catch (error) {
     options.onUnsaved(
-      `cannot save ${certFile}: ${(error as Error).message}. The next start creates another certificate`,
+      `cannot save ${certFile}: ${(error as Error).message}. The daemon will create a new certificate at its next start`,
     )
   }
 

@@ -13,36 +13,39 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
 
-/** The role for `/`. Earlier versions put all privileges into it. */
+/** The role that is granted on the ACL path `/`. Older versions put all privileges into this role. */
 const BASE_ROLE = 'HomelabAutopilot'
 const OWN_ROLE = /^HomelabAutopilot(?:-[\da-f]{8})?$/
 const POOLS = [TEST_POOL, RESTORE_POOL]
 const COMMENT = 'Managed by homelab autopilot deploy'
 
-/** The access that the cluster currently gives to deployed autopilots. */
+/** The permissions that deployed autopilots currently have on the cluster. */
 interface Granted {
-  /** The ACL entries of the user and its tokens. */
+  /** The ACL entries of the autopilot's user and its API tokens. */
   readonly entries: readonly Grant[]
   readonly roles: ReadonlyMap<string, readonly string[]>
-  /** The privileges of each token. */
+  /** The privileges of each API token, by token ID. */
   readonly tokens: ReadonlyMap<string, Acl>
 }
 
 /**
- * The user, roles, pools and API tokens of deployed autopilots. The cluster's ACL is the record of everything that was granted.
- * Each token has privilege separation and its own ACL entries. It only gets the privileges that its user has too, so the user
- * has those of all tokens.
+ * Manages the user, roles, pools and API tokens of deployed autopilots. The cluster's ACL is the only record of the
+ * granted access. Each token is privilege-separated and has its own ACL entries. A token cannot exceed its user's
+ * privileges, so the user gets the privileges of all tokens combined.
  */
 export class DeployedAccess extends Service {
   private readonly entries = this.pve.service(EntryService)
   private readonly grants = this.pve.repository(GrantRepository)
 
-  /** Returns the privileges that `grant` would take from the token. */
+  /** Returns the privileges that `grant` would revoke from the container's API token. */
   revocations(container: string, wanted: Acl): Async<ReturnType<typeof lostPrivileges>> {
     return this.granted().map(({tokens}) => lostPrivileges(tokens.get(tokenOf(container)) ?? new Map(), wanted))
   }
 
-  /** Creates an API token and returns its secret. One of the same name is replaced, because its secret cannot be read again. */
+  /**
+   * Creates an API token and returns its secret. An existing token with the same name is replaced, because its secret
+   * cannot be read again.
+   */
   newToken(container: string, options: WaitOptions): Async<string> {
     const parameters = {privsep: '1', comment: `Autopilot in the container ${container}`}
     return ensureEntry(this.pve, USER, DEPLOYED_USER, {comment: 'Autopilot of homelab'}, options)
@@ -51,7 +54,10 @@ export class DeployedAccess extends Service {
       .map((secret = '') => secret)
   }
 
-  /** Gives an existing token exactly these privileges. Entries are added first, so a running autopilot keeps working. */
+  /**
+   * Sets the privileges of an existing API token. New ACL entries are added before old ones are removed, so a running
+   * autopilot keeps working.
+   */
   grant(container: string, wanted: Acl, options: WaitOptions): Async<void> {
     const {grants, pve} = this
     const granted = this.granted()
@@ -70,7 +76,7 @@ export class DeployedAccess extends Service {
       const current = entries.filter(({subject}) => subject === token || subject === DEPLOYED_USER)
       for (const entry of desired)
         if (!current.some((other) => isSame(entry, other) && other.propagates)) yield* grants.change(entry, false)
-      // The tokens of earlier versions had all privileges of the user.
+      // Older versions created tokens without privilege separation, so turn it on.
       if (tokens.has(token)) yield* changeEntry(pve, TOKEN, token, {privsep: '1'}, options)
       for (const entry of current) if (!desired.some((other) => isSame(entry, other))) yield* grants.change(entry, true)
       for (const [role, names] of ownRoles)
@@ -80,7 +86,10 @@ export class DeployedAccess extends Service {
     }).andThen(() => this.removeUnused(options))
   }
 
-  /** Deletes the token, its privileges and the mark of its container, and with the last token the user, the roles and the empty pools. */
+  /**
+   * Deletes a container's API token, privileges and ACL marker. After the last token, also deletes the user, the roles
+   * and empty pools.
+   */
   forget(container: string, options: WaitOptions): Async<void> {
     return this.grant(container, new Map(), options)
       .andThen(() => removeEntry(this.pve, TOKEN, tokenOf(container), options))
@@ -89,7 +98,7 @@ export class DeployedAccess extends Service {
       .andThen(() => forgetContainer(this.pve, container, options))
   }
 
-  /** True until `forget` has finished, whichever machine has deployed the autopilot. */
+  /** True while the cluster still holds access for this container, no matter which machine deployed it. */
   isGranted(container: string): Async<boolean> {
     return this.granted().andThen(({tokens}) =>
       tokens.has(tokenOf(container))
@@ -112,7 +121,7 @@ export class DeployedAccess extends Service {
         return acl
       }
 
-      // The token of an earlier version relies on the role that its user has on `/`.
+      // A token from an older version has no ACL of its own, and relies on its user's role on `/`.
       const unseparated: Acl = new Map([['/', aclOf(DEPLOYED_USER).get('/') ?? []]])
       const tokens = new Map<string, Acl>()
       for (const {id = '', privilegeSeparation} of yield* service.list(TOKEN, CLUSTER))
@@ -128,9 +137,10 @@ export class DeployedAccess extends Service {
       for (const {id} of yield* grants.roles())
         if (OWN_ROLE.test(id) && !acl.some(({role}) => role === id)) yield* removeEntry(pve, ROLE, id, options)
       for (const pool of POOLS.filter((name) => !acl.some(({path}) => path === `/pool/${name}`))) {
-        // Proxmox VE refuses while the pool has guests, such as restored ones. It grants nothing any more.
+        // Proxmox VE refuses to delete a pool that still has guests. Leaving the pool is harmless, because its ACL
+        // entries are gone.
         const removed = await removeEntry(pve, POOL, pool, options)
-        if (removed.isErr()) options.onWarning?.(`the pool ${pool} is kept: ${removed.error.message}`)
+        if (removed.isErr()) options.onWarning?.(`the pool ${pool} was not deleted: ${removed.error.message}`)
       }
 
       return ok()
@@ -138,7 +148,10 @@ export class DeployedAccess extends Service {
   }
 }
 
-/** A role is named after its privileges, so that autopilots can share it without changing each other's access. */
+/**
+ * Derives a role's name from its privileges, so that several autopilots can share roles without changing each other's
+ * access.
+ */
 function roleOf(privileges: readonly string[]): string {
   const list = privileges.join(',')
   return list === 'Sys.Audit'

@@ -6,7 +6,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {FOLDER, type DeployedFile} from './files.js'
 
-/** `pct exec` passes on little of the environment. */
+/** Environment for commands in the container, because `pct exec` sets almost no variables. */
 export const ENVIRONMENT = [
   'HOME=/root',
   'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
@@ -15,12 +15,12 @@ export const ENVIRONMENT = [
 ]
 
 export const PROGRAM = '/usr/local/bin/homelab'
-/** What the autopilot uses: as in the image. */
+/** Debian packages that the autopilot needs. The Docker image installs the same ones. */
 const PACKAGES = 'acl attr ca-certificates iputils-ping openssh-client restic sqlite3 zstd'
 
 /**
- * Reads lines `MODE SIZE PATH`, each followed by a file. The new folder takes the place of the old one when everything has arrived.
- * What only the container has stays: its token and the key for backups.
+ * Shell script that receives the config folder on stdin: a line `MODE SIZE PATH` before each file. The new folder
+ * replaces the old one only after everything has arrived. The container's own API token and signing key are kept.
  */
 const RECEIVE = `new="$1.new"; rm -rf "$new"; mkdir -p -m 700 "$new/secrets"; umask 077; over=
 while read -r mode size path; do
@@ -40,8 +40,9 @@ export class DeployedContainer {
   constructor(readonly place: ContainerPlace) {}
 
   /**
-   * Runs a shell script, which must succeed, and returns what it prints.
-   * @param what for messages, e.g. `install the packages`
+   * Runs a shell script in the container and returns its output. Fails with `conflict` if the script fails, or with
+   * `interrupted`.
+   * @param what the step's name in error messages, e.g. `install packages`
    */
   run(
     what: string,
@@ -65,7 +66,7 @@ export class DeployedContainer {
       const last = said.toString('utf8').trim().split('\n').slice(-3).join('; ')
       return errAsync(
         failure('conflict', `cannot ${what} in ${guestLabel(container)}: ${last || `exit code ${exitCode}`}`, {
-          hint: 'Run the same command again: it continues',
+          hint: 'Run the same command again to continue from this step',
         }),
       )
     })
@@ -79,20 +80,20 @@ export class DeployedContainer {
     )
   }
 
-  /** SHA-256 of the program in the container; empty if there is none. */
+  /** Returns the SHA-256 of the homelab binary in the container; an empty string if the binary is missing. */
   programSum(): ResultAsync<string, Failure> {
-    return this.run('look for the program', `[ ! -x ${PROGRAM} ] || sha256sum <${PROGRAM} | cut -c 1-64`)
+    return this.run('check the homelab binary', `[ ! -x ${PROGRAM} ] || sha256sum <${PROGRAM} | cut -c 1-64`)
   }
 
   pushProgram(content: AsyncIterable<Uint8Array>, sha256: string): ResultAsync<string, Failure> {
     return this.run(
-      'copy the program',
+      'copy the homelab binary',
       `cat >${PROGRAM}.new; [ "$(sha256sum <${PROGRAM}.new | cut -c 1-64)" = "$1" ] || { rm -f ${PROGRAM}.new; echo "the connection was lost" >&2; exit 1; }; chmod 755 ${PROGRAM}.new && mv ${PROGRAM}.new ${PROGRAM}`,
       {words: [sha256], input: content},
     )
   }
 
-  /** Replaces the configuration. */
+  /** Replaces the config folder in the container. */
   pushFiles(files: readonly DeployedFile[]): ResultAsync<string, Failure> {
     const stream = async function* (): AsyncGenerator<Uint8Array> {
       for (const {content, isProgram, path} of files) {

@@ -38,12 +38,12 @@ const PACKED = '/var/tmp/homelab-state.tgz'
 
 export interface DeployParts {
   readonly pve: Pve
-  /** The cluster as this computer reaches it. */
+  /** The settings with which this machine connects to the cluster. */
   readonly context: ContextSettings
   readonly environment: AppEnvironment
   readonly runtime: Runtime
   readonly signal: AbortSignal
-  /** Never ask for passwords or host keys. */
+  /** If true, SSH never prompts for passwords or host keys. */
   readonly batch: boolean
   readonly options: WaitOptions
   /** False if the dashboard is served over plain HTTP. */
@@ -52,20 +52,20 @@ export interface DeployParts {
 
 export interface Deployed {
   readonly url: string
-  /** Logs in to the dashboard. */
+  /** The dashboard token of the deployed autopilot. */
   readonly token: string
   /** SHA-256 of the dashboard's certificate. */
   readonly fingerprint?: string
   readonly version: string
-  /** What the autopilot in the container does not find or reach. */
+  /** Problems found inside the container, such as missing files or unreachable hosts. */
   readonly problems: readonly string[]
 }
 
 type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>]
 
 /**
- * Installs an autopilot in a container, and removes it. Each step first looks at what is there, so the same command continues after
- * an interruption, and brings a later version.
+ * Installs the autopilot in a container, or removes it. Each step checks the current state first, so repeating the
+ * command resumes an interrupted deployment or upgrades homelab.
  */
 export class Deployment {
   readonly #access: DeployedAccess
@@ -82,7 +82,10 @@ export class Deployment {
     this.#key = new DeployedKey(parts, settings, container.name ?? '')
   }
 
-  /** @param program file with the program for Linux */
+  /**
+   * Installs and starts the autopilot in the container.
+   * @param program path of the standalone Linux binary
+   */
   async install(program: string): Promise<Result<Deployed, Failure>> {
     const {container, parts, settings} = this
     const {context, environment, options, signal} = parts
@@ -100,21 +103,21 @@ export class Deployment {
     const done = await this.carryOut([
       this.waitStep(inside),
       ['install packages', () => inside.installPackages()],
-      ['copy the program', () => copyProgram(inside, program)],
-      ['restore the state', () => this.restoreState(inside)],
+      ['copy the homelab binary', () => copyProgram(inside, program)],
+      ['restore the autopilot state', () => this.restoreState(inside)],
       this.keyStep(inside),
       [
         'create an API token',
         async () => {
           const works = await inside.run(
-            'try the API token',
+            'test the API token',
             `[ -s ~/.config/homelab/secrets/cluster ] && ${PROGRAM} proxmox node list >/dev/null 2>&1 && echo yes || true`,
           )
           if (works.isErr() || works.value === 'yes') return works
           return (await this.#access.newToken(name, options)).map((value) => (secret = value))
         },
       ],
-      ['grant its privileges', () => this.#access.grant(name, aclOf(apiGrants(needs.value)), options)],
+      ['grant privileges to the API token', () => this.#access.grant(name, aclOf(apiGrants(needs.value)), options)],
       [
         'copy the configuration',
         async () => {
@@ -125,11 +128,11 @@ export class Deployment {
         },
       ],
       [
-        'make its SSH key known',
+        'authorize the SSH key of the container',
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
       ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
-      // Older versions ignore the pause, and may have started another job.
+      // Wait for running jobs again, because older versions ignore the pause file and may have started another job.
       this.waitStep(inside),
       [
         'start the autopilot',
@@ -145,12 +148,12 @@ export class Deployment {
     await resumeJobs(inside)
     if (done.isErr()) return err(done.error)
     const checked = await inside.run(
-      'check the autopilot file',
+      'validate the config file',
       `${PROGRAM} autopilot validate --online --json || true`,
     )
-    const token = await inside.run('read the token', `cat ${STATE}/autopilot/dashboard-token`)
+    const token = await inside.run('read the dashboard token', `cat ${STATE}/autopilot/dashboard-token`)
     const certificate = parts.tls ? await certificateOf(inside) : {}
-    const version = await inside.run('read the version', `${PROGRAM} --version`)
+    const version = await inside.run('read the homelab version', `${PROGRAM} --version`)
     return token.andThen((text) =>
       checked.map((report) => ({
         url: `${parts.tls ? 'https' : 'http'}://${ip}:${PORT}/`,
@@ -162,7 +165,7 @@ export class Deployment {
     )
   }
 
-  /** Keeps the state of the autopilot in a file, if it has any, and deletes its container and its login. */
+  /** Saves the deployed autopilot's state to a file on this machine, then deletes its container and API token. */
   async remove(): Promise<Result<string | undefined, Failure>> {
     const {container, parts} = this
     const {options, pve} = parts
@@ -174,7 +177,7 @@ export class Deployment {
     const done = await this.carryOut([
       this.waitStep(inside),
       this.keyStep(inside),
-      ['keep its state', () => this.keepState(inside)],
+      ['save the autopilot state', () => this.keepState(inside)],
       [
         'delete the container',
         async () => {
@@ -184,8 +187,8 @@ export class Deployment {
             .andThen((plan) => plan.apply(options))
         },
       ],
-      ['forget the deployment', async () => forgetDeployment(parts.environment, this.identity)],
-      ['delete its API token', () => this.#access.forget(name, options)],
+      ['delete the deployment record', async () => forgetDeployment(parts.environment, this.identity)],
+      ['delete the API token', () => this.#access.forget(name, options)],
     ])
     if (done.isErr()) await resumeJobs(inside)
     return done.map(() => (fs.existsSync(this.keptFile) ? this.keptFile : undefined))
@@ -222,7 +225,9 @@ export class Deployment {
     const {options, signal} = this.parts
     for (const [index, [text, work]] of steps.entries()) {
       if (signal.aborted)
-        return fail('interrupted', `interrupted before: ${text}`, {hint: 'The same command continues'})
+        return fail('interrupted', `interrupted before the step "${text}"`, {
+          hint: 'Run the same command again to continue',
+        })
       options.onStep?.({text, fraction: index / steps.length})
       const done = await work()
       if (done.isErr()) return err(done.error)
@@ -235,32 +240,32 @@ export class Deployment {
     const {pve, signal} = this.parts
     const ask = `bash -c 'exec 3<>/dev/tcp/127.0.0.1/${PORT} && printf "GET /login HTTP/1.0\\r\\n\\r\\n" >&3 && read -r answer <&3'`
     return until<Result<void, Failure>>(
-      async () => ((await inside.run('ask the dashboard', ask)).isOk() ? ok(undefined) : undefined),
+      async () => ((await inside.run('connect to the dashboard', ask)).isOk() ? ok(undefined) : undefined),
       {
         clock: pve.clock,
         signal,
         pauseMs: 1000,
         deadline: pve.clock.now() + ANSWER_MS,
         late: (why) =>
-          fail(why, `the autopilot in ${guestLabel(this.container)} does not answer`, {
-            hint: `See: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,
+          fail(why, `the autopilot in ${guestLabel(this.container)} does not respond`, {
+            hint: `To read its log: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,
           }),
       },
     )
   }
 
-  /** Refuses if the container holds backups, because they would be deleted with it. */
+  /** Fails with `refused` if the container holds backups, because deleting the container would delete them too. */
   async checkBackups(): Promise<Result<void, Failure>> {
     const {backup, copies} = this.settings
     const folders = [backup, ...copies.map((copy) => copy.backup)].flatMap(({root}) => root ?? [])
     const opened = await this.open()
     const look = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
-    const found = await opened.asyncAndThen((inside) => inside.run('look for backups', look, {words: folders}))
+    const found = await opened.asyncAndThen((inside) => inside.run('check for stored backups', look, {words: folders}))
     return found.andThen((text) =>
       text === ''
         ? ok(undefined)
         : fail('refused', `${guestLabel(this.container)} holds backups in ${text.split('\n').join(', ')}`, {
-            hint: 'Copy them first. To delete them with the container, unless they are on a storage of the node: --delete-backups',
+            hint: 'Copy the backups elsewhere first, or add --delete-backups to delete them with the container. Backups on a storage of the node are kept',
           }),
     )
   }
@@ -270,8 +275,8 @@ export class Deployment {
     const key = './root/.config/homelab/secrets/backup-key'
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
 systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
-    return inside.run('pack the state', pack).andThen((text) => {
-      // After an interruption there may be none. What was kept before must stay then.
+    return inside.run('archive the autopilot state', pack).andThen((text) => {
+      // After an interrupted deployment, the container may have no state. Keep the previously saved state in that case.
       if (text !== 'packed') return okAsync(undefined)
       fs.mkdirSync(path.dirname(this.keptFile), {recursive: true, mode: 0o700})
       return localSink(runtime, this.keptFile, '').andThen(({sink}) =>
@@ -280,19 +285,19 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
     })
   }
 
-  /** Brings back the state of an autopilot of this name that was removed. */
+  /** Restores the state that `deploy --remove` saved for a container with this name. */
   private restoreState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
     if (!fs.existsSync(this.keptFile)) return okAsync(undefined)
-    // It gets its name at the end, so that a part of it is never taken for all.
+    // Unpack into a temporary folder and rename it last, so that a partly unpacked state is never used.
     const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
 mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
 mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
-    return inside.run('look for its state', `[ ! -e ${STATE} ] || echo yes`).andThen((isThere) =>
+    return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((isThere) =>
       isThere === 'yes'
         ? okAsync<unknown, Failure>(undefined)
         : localSource(this.parts.runtime, this.keptFile)
             .andThen(({bytes}) => pushToContainer(inside.place, PACKED, bytes))
-            .andThen(() => inside.run('restore its state', unpack)),
+            .andThen(() => inside.run('restore the autopilot state', unpack)),
     )
   }
 }
@@ -313,24 +318,27 @@ async function copyProgram(inside: DeployedContainer, file: string): Promise<Res
     .andThen((known) => (known === sum ? ok(undefined) : inside.pushProgram(fs.createReadStream(file), sum)))
 }
 
-/** A host that has just got the key refuses it if it sees another address than the one in `from=`. */
+/**
+ * Adds a hint to an SSH login failure: a host rejects the new key if it sees a source address that is not in the key's
+ * `from=` option.
+ */
 function withAddressHint(problem: string): string {
   return problem.includes('Permission denied (publickey')
-    ? `${problem}. If the host sees the container under another address, such as behind NAT, add that to deploy.ssh_from`
+    ? `${problem}. If the host sees the container under another address, such as behind NAT, add that address to deploy.ssh_from`
     : problem
 }
 
-/** What `autopilot validate --online --json` complains about. */
+/** Extracts the problems from the output of `autopilot validate --online --json`. */
 function problemsIn(report: string): readonly string[] {
   try {
     const {databases = [], error, results = []} = JSON.parse(report) as ValidationReport
     return [
       ...(error === undefined ? [] : [error.message]),
-      ...results.flatMap((one) => (one.error === undefined ? [] : `${one.target}: ${one.error.message}`)),
+      ...results.flatMap((result) => (result.error === undefined ? [] : `${result.target}: ${result.error.message}`)),
       ...databases.flatMap(({problem, service}) => (problem === undefined ? [] : `${service}: ${problem}`)),
     ]
   } catch {
-    return ['it could not check its file']
+    return ['the deployed autopilot could not validate its config file']
   }
 }
 

@@ -6,10 +6,10 @@ import {EntryService} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import type {Async} from '../../catalog/payload.js'
 
-/** The place of users, groups, roles, tokens and pools. */
+/** Users, groups, roles, tokens and pools are cluster-wide, so their API paths need no node or guest. */
 export const CLUSTER = {base: '', values: {}}
 
-/** Creates an entry unless it exists. Returns the secret of a new API token. */
+/** Creates a user, group, role, token or pool unless it exists. Returns the secret if an API token was created. */
 export function ensureEntry(
   pve: Pve,
   kind: EntryKind,
@@ -35,7 +35,7 @@ export function changeEntry(
   return planned.andThen((plan) => plan.apply(options))
 }
 
-/** Deletes an entry if it exists. */
+/** Deletes a user, group, role, token or pool if it exists. */
 export function removeEntry(pve: Pve, kind: EntryKind, id: string, options: WaitOptions): Async<void> {
   const entries = pve.service(EntryService)
   return safeTry(async function* () {

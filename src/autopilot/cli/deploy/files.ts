@@ -13,25 +13,25 @@ import {secretCommandEnvironment} from '../../programs/environment.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {replaceMachineSettings} from '../../file/hypervisor.js'
 
-/** The folder of the configuration in the container. */
+/** The config folder inside the container. */
 export const FOLDER = '/root/.config/homelab'
-/** The only context there. */
+/** Name of the only context in the container. */
 export const CONTEXT = 'cluster'
-/** Settings that name a file, a variable or a command of this computer. */
+/** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
 const SOURCE = /^(\w+)_(command|env|file)$/
 
-/** A file for the container. */
+/** A file that `deploy` copies into the container. */
 export interface DeployedFile {
-  /** Below `FOLDER`. */
+  /** Path relative to the container's config folder. */
   readonly path: string
   readonly content: Uint8Array
   readonly isProgram?: boolean
 }
 
 /**
- * Returns the autopilot file, the services and plugins next to it, and all secrets and files that they name. In the container,
- * every secret is in a file of its own, because variables and commands of this computer do not exist there.
- * @returns `config-invalid` for a secret that cannot be read
+ * Returns the files to deploy: the config file, its services and plugins, and all secrets and files that they refer to.
+ * Each secret becomes a separate file, because this machine's variables and commands do not exist in the container.
+ * Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line break.
  */
 export async function autopilotFiles(
   {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,
@@ -45,23 +45,25 @@ export async function autopilotFiles(
   const folder = path.dirname(main)
   const reading = {file, env: environment.env, home: environment.home, uid: environment.uid, signal}
   const commandEnv = secretCommandEnvironment(environment.env, passed)
-  for (const one of filesOf(main)) {
-    const name = one === main ? AUTOPILOT_FILE : path.relative(folder, one)
+  for (const configFile of filesOf(main)) {
+    const name = configFile === main ? AUTOPILOT_FILE : path.relative(folder, configFile)
     if (/[\n\r]/.test(name))
-      return fail('refused', `${JSON.stringify(name)}: a name with a line break`, {hint: 'rename it'})
-    const isSettings = one === main || /^services\.d[/\\][^.].*\.ya?ml$/.test(name)
+      return fail('refused', `cannot deploy ${JSON.stringify(name)}: its name contains a line break`, {
+        hint: 'Rename the file',
+      })
+    const isSettings = configFile === main || /^services\.d[/\\][^.].*\.ya?ml$/.test(name)
     if (!isSettings) {
-      const isProgram = (fs.statSync(one).mode & 0o100) !== 0
-      files.push({path: name, content: fs.readFileSync(one), isProgram})
+      const isProgram = (fs.statSync(configFile).mode & 0o100) !== 0
+      files.push({path: name, content: fs.readFileSync(configFile), isProgram})
       continue
     }
 
-    const documents = parseAllDocuments(fs.readFileSync(one, 'utf8')) as Document.Parsed[]
+    const documents = parseAllDocuments(fs.readFileSync(configFile, 'utf8')) as Document.Parsed[]
     for (const {pair, base, kind} of documents.flatMap((document) => sources(document))) {
       const value = (pair.value as {toJSON(): string[] | string}).toJSON()
       const source = sourceOf(
         {value: undefined, file: undefined, env: undefined, command: undefined, [kind]: value},
-        {...reading, file: one === main ? file : path.join(path.dirname(file), name)},
+        {...reading, file: configFile === main ? file : path.join(path.dirname(file), name)},
       )
       const content =
         source?.kind === 'file'
@@ -76,7 +78,7 @@ export async function autopilotFiles(
       pair.value = documents[0]!.createNode(`${FOLDER}/${target}`)
     }
 
-    if (one === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
+    if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
     files.push({
       path: name,
       content: Buffer.from(
@@ -88,7 +90,7 @@ export async function autopilotFiles(
   return ok(files)
 }
 
-/** The context with which the container logs in to the cluster, and the key that signs backups. */
+/** Returns the files with the container's cluster login and the backup signing key. */
 export function loginFiles(
   {endpoints, ssh, trust}: ContextSettings,
   token: string,
@@ -128,7 +130,7 @@ function readFile(file: string, name: string): Result<Uint8Array, Failure> {
     return ok(fs.readFileSync(file))
   } catch (error) {
     return fail('config-invalid', `${name}_file: ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {
-      hint: 'check its path and permissions',
+      hint: 'check the path and permissions of the file',
     })
   }
 }

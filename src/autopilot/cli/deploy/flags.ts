@@ -6,7 +6,7 @@ import {confirmFlags, dryRunFlag, textFlag, waitFlags} from '../../../cli/flags.
 const {bridge, cores, gateway, ip, mount, node, storage, vlan, vmid} = containerFlags
 const memory = {...containerFlags.memory, description: 'Memory size, e.g. 2GiB. Default: 1GiB.'}
 
-/** The flags that describe the new container. */
+/** The `deploy` flags that configure the new container. */
 export const OF_CONTAINER = {bridge, cores, gateway, ip, memory, mount, node, storage, vlan, vmid}
 
 export const deployFlags = {
@@ -18,7 +18,7 @@ export const deployFlags = {
   ),
   adopt: Flags.integer({
     description:
-      'Trust the existing container with this VMID as the autopilot container. Use it once for a container that an earlier version deployed, or that was restored from a backup.',
+      'Trust the existing container with this VMID as the autopilot container. Use this flag once for a container that an earlier version deployed, or that was restored from a backup.',
     helpValue: 'VMID',
   }),
   tls: Flags.boolean({

@@ -4,7 +4,7 @@ import type {ApiGrant} from './grants.js'
 const WIDTH = 78
 const MAX_NAMES = 4
 
-/** What Proxmox VE also allows with a grant, because it has no narrower privilege. */
+/** Extra operations that a privilege also allows, because Proxmox VE has no narrower privilege. */
 const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: string])[] = [
   [
     /^\/vms/,
@@ -24,7 +24,10 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
   ],
 ]
 
-/** Proxmox VE 9 requires Sys.Modify for a privileged container (`create_vm` in pve-container). */
+/**
+ * Side effects before Proxmox VE 9, which requires Sys.Modify to create a privileged container (`create_vm` in
+ * pve-container).
+ */
 const BEFORE_RELEASE_9: typeof SIDE_EFFECTS = [
   [
     /^\/(?:pool\/|vms)/,
@@ -39,18 +42,21 @@ interface AccessChange {
   readonly sideEffects: readonly string[]
 }
 
-/** @param release major release of Proxmox VE */
+/**
+ * Returns warnings about the extra operations that these grants allow.
+ * @param release major release of Proxmox VE
+ */
 export function sideEffects(grants: readonly ApiGrant[], release: number): string[] {
   return [...SIDE_EFFECTS, ...(release < 9 ? BEFORE_RELEASE_9 : [])].flatMap(([path, privilege, text]) =>
     grants.some((grant) => path.test(grant.path) && grant.privileges.some((name) => privilege.test(name))) ? text : [],
   )
 }
 
-/** Lists each grant with its reasons, then the privileges that are taken back, for a terminal with 80 columns. */
+/** Formats each grant with its reasons, then the revoked privileges, for an 80-column terminal. */
 export function grantLines({grants, revoked, sideEffects: texts}: AccessChange): string[] {
   const granted = grants.flatMap(({path, reasons}) => [
     `  ${path}${path === '/vms' ? ' (all guests, including future ones)' : ''}`,
-    ...(reasons.length === 0 ? ['    read-only, because the config file leaves this guest out'] : []),
+    ...(reasons.length === 0 ? ['    read-only, because the config file excludes this guest'] : []),
     ...reasons.flatMap(({privileges, purpose, services}) => {
       const owners = services.length === 0 ? '' : ` (${shortList(services)})`
       return wrapped(`${purpose}${owners}: ${privileges.join(', ')}`, 4)
@@ -60,19 +66,19 @@ export function grantLines({grants, revoked, sideEffects: texts}: AccessChange):
   const effects = texts.flatMap((text) => wrapped(text, 2))
   return [
     ...granted,
-    ...(lost.length === 0 ? [] : ['privileges that are taken back:', ...lost]),
+    ...(lost.length === 0 ? [] : ['privileges that will be revoked:', ...lost]),
     ...(effects.length === 0 ? [] : ['Proxmox VE has no narrower privileges for these operations:', ...effects]),
   ]
 }
 
-/** `db, dns, mail, proxy and 3 more` */
+/** Shortens a list of names, e.g. `db, dns, mail, proxy and 3 more`. */
 export function shortList(names: readonly string[]): string {
   const unique = [...new Set(names)]
   const more = unique.length > MAX_NAMES ? ` and ${unique.length - MAX_NAMES} more` : ''
   return unique.slice(0, MAX_NAMES).join(', ') + more
 }
 
-/** Breaks a text between words, and indents the following lines further. */
+/** Word-wraps a text, with a hanging indent for the continuation lines. */
 export function wrapped(text: string, indent: number): string[] {
   const [first = '', ...words] = text.split(' ')
   const lines = [' '.repeat(indent) + first]

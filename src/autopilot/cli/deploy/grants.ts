@@ -1,25 +1,31 @@
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import type {AccessNeeds, PrivilegeNeed, Purpose} from './needs.js'
 
-/** The privileges of one login by ACL path. They propagate, and a deeper path replaces them (`roles` in pve-access-control). */
+/**
+ * The privileges of one login, by ACL path. Subpaths inherit them, unless they have their own entry (`roles` in
+ * pve-access-control).
+ */
 export type Acl = ReadonlyMap<string, readonly string[]>
 
 export interface GrantReason {
   readonly purpose: Purpose
   readonly privileges: readonly string[]
-  /** Empty if the need belongs to the whole cluster or to future guests. */
+  /** The services that need this grant. Empty if it is needed for the entire cluster or for future guests. */
   readonly services: readonly string[]
 }
 
 export interface ApiGrant {
   readonly path: string
-  /** All privileges on the path, including the inherited ones. */
+  /** All privileges on this ACL path, including inherited ones. */
   readonly privileges: readonly string[]
-  /** Empty for a guest that the config file leaves out. Its entry only keeps the privileges for future guests away. */
+  /**
+   * Why the grant is needed. Empty for an excluded guest, whose ACL entry only stops it from inheriting the privileges
+   * for future guests.
+   */
   readonly reasons: readonly GrantReason[]
 }
 
-/** Returns the privileges for each path that an operation needs, sorted by path. */
+/** Returns the privileges that the autopilot's API token needs on each ACL path, sorted by path. */
 export function apiGrants({privileges: needs, vmids}: AccessNeeds): ApiGrant[] {
   const guests = new Set(vmids.map((vmid) => `/vms/${vmid}`))
   const hasFutureGuests = needs.some(({isAssumed}) => isAssumed)
@@ -37,7 +43,7 @@ export function apiGrants({privileges: needs, vmids}: AccessNeeds): ApiGrant[] {
 /** Returns the ACL with the fewest entries that gives a login the privileges of all these ACLs. */
 export function mergeAcls(acls: readonly Acl[]): Acl {
   const merged = new Map<string, readonly string[]>()
-  // A path sorts after its parents.
+  // Sorting puts each ACL path after its parents, so inherited privileges are known in time.
   for (const path of sorted(acls.flatMap((acl) => [...acl.keys()]))) {
     const privileges = sorted(acls.flatMap((acl) => privilegesOn(acl, path)))
     if (privileges.join() !== privilegesOn(merged, path).join()) merged.set(path, privileges)
@@ -50,7 +56,10 @@ export function aclOf(grants: readonly ApiGrant[]): Acl {
   return mergeAcls([new Map(grants.map(({path, privileges}) => [path, privileges]))])
 }
 
-/** Returns the privileges that a login loses if its ACL is replaced. A path does not repeat the losses of its parents. */
+/**
+ * Returns the privileges that a login loses if its ACL is replaced. A privilege lost on a parent path is not repeated
+ * for its subpaths.
+ */
 export function lostPrivileges(before: Acl, after: Acl): Omit<ApiGrant, 'reasons'>[] {
   const lost: Omit<ApiGrant, 'reasons'>[] = []
   for (const path of sorted([...before.keys(), ...after.keys()])) {

@@ -19,20 +19,27 @@ import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
- * Our container is marked by an ACL entry that gives an empty group this role on its VMID. Names, tags and notes can be copied by
- * anyone who has a container. This entry needs Permissions.Modify (`update_acl` in pve-access-control), grants nothing, and is
- * removed by Proxmox VE together with the container, so a later guest with the same VMID does not inherit it.
+ * `deploy` marks its container with an ACL entry that gives an empty group this role on the container's VMID. Names,
+ * tags and notes are no proof, because any container owner can copy them. The ACL entry requires Permissions.Modify
+ * (`update_acl` in pve-access-control) and grants nothing. Proxmox VE deletes it with the container, so a later guest
+ * with the same VMID does not inherit it.
  */
 const MARK_ROLE = 'NoAccess'
 const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
 
 const COMMENT = 'Marks the container of homelab autopilot deploy. Do not add members'
-/** Until a new container is marked, its notes and the comment of the group have the same random text. */
+/**
+ * Matches the random note that identifies a new container until it has its ACL marker. The marker group's comment holds
+ * the same note.
+ */
 const PENDING = /Created for deployment [\da-f-]{36}/
 
 export const groupOf = (name: string): string => `homelab-autopilot-${name}`
 
-/** Finds the container that `deploy` has created under a name. Fails with `refused` if only another container has that name. */
+/**
+ * Finds the container that `deploy` created under this name. Fails with `refused` if the name belongs only to some
+ * other container.
+ */
 export function deployedContainer(pve: Pve, name: string): Async<Guest | undefined> {
   return safeTry(async function* () {
     for (const {path} of yield* marksOf(pve, name)) {
@@ -47,13 +54,16 @@ export function deployedContainer(pve: Pve, name: string): Async<Guest | undefin
     const notes = pending === undefined ? '' : (yield* pve.repository(GuestRepository).config(other))['description']
     if (pending !== undefined && String(notes).includes(pending)) return ok(other)
     return fail('refused', `${guestLabel(other)} is not recorded as a container of "autopilot deploy"`, {
-      hint: `If you deployed it with an earlier version, or restored it: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
+      hint: `If an earlier version deployed this container, or you restored it from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
       details: {reason: 'unrecorded-container', vmid: other.vmid},
     })
   })
 }
 
-/** Finds a container that the user vouches for. Fails with `refused` if it has another name, or if other users control it. */
+/**
+ * Finds the container given with `--adopt`. Fails with `refused` if it has a different name, or if other users control
+ * it.
+ */
 export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Guest> {
   return pve
     .service(GuestService)
@@ -62,17 +72,26 @@ export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Gu
     .andThrough((guest) => checkNotShared(pve, guest))
 }
 
-/** Returns the notes for a new container. Those of an interrupted creation are used again, because its task may still run. */
+/**
+ * Returns the identifying note for a new container. Reuses the note of an interrupted creation, whose task may still be
+ * running.
+ */
 export function creationNote(pve: Pve, name: string): Async<string> {
   return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
 }
 
-/** Records the notes of a container before it is created, so that it is recognized after an interruption. */
+/**
+ * Records a container's identifying note before the container is created, so that it is recognized after an
+ * interruption.
+ */
 export function expectContainer(pve: Pve, name: string, note: string, options: WaitOptions): Async<unknown> {
   return setComment(pve, name, `${COMMENT}. ${note}`, options)
 }
 
-/** Records a container as the only one of this name. Fails with `refused` if other users have permissions on its VMID. */
+/**
+ * Marks a container as the deployed autopilot with this name. Fails with `refused` if other users have permissions on
+ * its VMID.
+ */
 export function markContainer(
   pve: Pve,
   name: string,
@@ -82,7 +101,8 @@ export function markContainer(
   const grants = pve.repository(GrantRepository)
   const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
   return safeTry(async function* () {
-    // The mark survives if a user with VM.Allocate on any pool restores over the stopped container, which moves it to that pool.
+    // Check permissions even for a marked container: a user with VM.Allocate on any pool can restore over it and move
+    // it to that pool, and the ACL marker survives.
     yield* checkNotShared(pve, {...guest, name})
     const marks = yield* marksOf(pve, name)
     if (!marks.some((mark) => mark.path === path)) {
@@ -96,7 +116,10 @@ export function markContainer(
   })
 }
 
-/** True if `deploy` has marked a container of this name, and Proxmox VE has since removed the mark with the container. */
+/**
+ * True if `deploy` once marked a container with this name, and that container has since been deleted together with its
+ * ACL marker.
+ */
 export function isGone(pve: Pve, name: string): Async<boolean> {
   return safeTry(async function* () {
     const groups = yield* pve.repository(GrantRepository).subjects('group')
@@ -137,11 +160,14 @@ function findContainer(pve: Pve, selector: string): Async<Guest | undefined> {
 function checkName(guest: Guest, name: string): Result<Guest, Failure> {
   if (guest.name === name) return ok(guest)
   return fail('refused', `${guestLabel(guest)} must have the name of the autopilot, "${name}"`, {
-    hint: `To rename it: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
+    hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
   })
 }
 
-/** Whoever controls the container gets all secrets. An ACL entry can even be older than the guest that has its VMID. */
+/**
+ * Refuses a container that other users control, because they would get all secrets. Their ACL entry may even predate
+ * the container.
+ */
 function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool' | 'vmid'>): Async<void> {
   const isOnGuest = ({path}: Grant): boolean =>
     path === `/vms/${vmid}` || (pool !== undefined && path !== '/' && `/pool/${pool}/`.startsWith(`${path}/`))
@@ -152,8 +178,8 @@ function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool
     if (foreign.length === 0) return ok()
     const label = guestLabel({type: 'lxc', vmid, ...defined({name})})
     const holders = shortList(foreign.map(({path, subject}) => `${subject} on ${path}`))
-    return fail('refused', `${label} cannot hold the autopilot's secrets, because others control it: ${holders}`, {
-      hint: 'Remove these permissions, or choose another name and VMID: homelab autopilot deploy NAME --vmid VMID',
+    return fail('refused', `${label} cannot hold the autopilot's secrets, because other users control it: ${holders}`, {
+      hint: 'Remove the permissions of the other users, or choose another name and VMID: homelab autopilot deploy NAME --vmid VMID',
       details: {reason: 'shared-container', vmid},
     })
   })

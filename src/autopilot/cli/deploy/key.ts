@@ -37,9 +37,9 @@ import {
 
 const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
 const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`
-/** The name of the container becomes part of a key line and of a path. */
+/** Restricts the container's name, because the name is used in an `authorized_keys` line and in a path. */
 const NAME = /^[a-z\d][a-z\d.-]*$/i
-/** The messages with which ssh gives up before it has logged in. */
+/** Matches the errors that ssh prints when it fails before logging in. */
 const NO_LOGIN = /ssh: (?:connect to|Could not resolve)|Permission denied \(|Host key verification failed/
 
 interface KeyParts {
@@ -47,12 +47,12 @@ interface KeyParts {
   readonly context: Pick<ContextSettings, 'name' | 'ssh'>
   readonly environment: AppEnvironment
   readonly runtime: Runtime
-  /** Never ask for passwords or host keys. */
+  /** If true, SSH never prompts for passwords or host keys. */
   readonly batch: boolean
   readonly options: Pick<WaitOptions, 'onWarning'>
 }
 
-/** The SSH key of a deployed autopilot, and the hosts that accept it. */
+/** Manages the SSH key of a deployed autopilot on the hosts that accept it. */
 export class DeployedKey {
   readonly #hosts: KeyHosts
   readonly #names: KeyNames
@@ -69,8 +69,9 @@ export class DeployedKey {
   }
 
   /**
-   * Takes the key back from hosts that no longer need it, authorizes it wherever runs need it, and pins the host keys in the
-   * container. Returns a problem for each host that could not be set up. Fails with `refused` if the key is invalid.
+   * Authorizes the autopilot's SSH key on the hosts that need it, revokes it on the others, and pins the host keys in
+   * the container. Returns a problem for each host that could not be set up. Fails with `refused` if the key is
+   * invalid.
    */
   authorize(inside: Pick<DeployedContainer, 'run'>, container: Guest, needs: AccessNeeds): Async<readonly string[]> {
     return safeTry(() => this.authorizeSteps(inside, container, needs))
@@ -81,17 +82,18 @@ export class DeployedKey {
     const {hosts, problems} = yield* sshGrants(pve, needs, context.ssh)
     const members = await this.members()
     const recorded = yield* this.recorded()
-    // An offline node is still needed, and shares its keys with the others.
+    // Keep the SSH key on offline nodes: they still need it, and all nodes share one `authorized_keys` file.
     const isNeeded = (host: ReachedHost): boolean =>
       hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
-    // Earlier versions kept no list.
+    // Older versions kept no list of hosts, so the nodes may have the SSH key even if they are not listed.
     const isShared = (context.ssh?.user ?? 'root') === 'root'
     const unlisted = needs.nodes.length === 0 ? await this.nodeHosts(isShared ? [container.node] : members) : []
     const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]
     const left = await this.takeBack(unneeded, members)
     for (const {warning} of left) options.onWarning?.(warning)
     const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
-    // The list is written first, so that an interruption cannot leave a key that is not in it.
+    // Write the host list before authorizing the SSH key, so that an interruption cannot leave the key on an unlisted
+    // host.
     yield* this.#hosts.replace(distinctHosts([...kept, ...hosts]))
     if (hosts.length === 0) return ok(problems)
 
@@ -106,8 +108,8 @@ export class DeployedKey {
   }
 
   /**
-   * Removes the key from every host that has ever got it, from the nodes, and from the hosts in the config file. Returns a problem
-   * for each host that may still accept it. Those hosts stay in the list, so that the next call tries them again.
+   * Removes the autopilot's SSH key from all recorded hosts, the nodes, and the hosts in the config file. Returns a
+   * problem for each host that may still accept the key. Those hosts stay in the list, so the next call retries them.
    */
   async revoke(): Promise<Result<readonly string[], Failure>> {
     const recorded = this.recorded()
@@ -117,13 +119,14 @@ export class DeployedKey {
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
     const failed = await this.takeBack([...known, ...(await this.nodeHosts(members))], members)
-    // A node that is not in the list only has the key if another machine or an earlier version has deployed it.
+    // Keep only failed hosts that were already listed. An unlisted node has the SSH key only if another machine or an
+    // older version deployed it.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
     return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
   }
 
-  /** The hosts that may accept the key, according to the list. */
+  /** The recorded hosts that may still accept the autopilot's SSH key. */
   get listedHosts(): string[] {
     return this.#hosts
       .list()
@@ -143,7 +146,8 @@ export class DeployedKey {
   ): Record<GrantedHost['access'], Acceptance> {
     const {comment, folder} = this.#names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
-    // The nodes share their key lines. A node that has missed this deployment lacks this file, and so refuses every command.
+    // The forced command's file name is a hash of its content. All nodes share `authorized_keys`, so a node that missed
+    // this deployment lacks the file and refuses every command.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
     return {
@@ -159,7 +163,8 @@ export class DeployedKey {
   ): Promise<{known: KnownHost[]; touched: ReachedHost[]; failures: string[]}> {
     const {batch, options} = this.parts
     const [known, touched, failures]: [KnownHost[], ReachedHost[], string[]] = [[], [], []]
-    // One host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys file.
+    // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
+    // file.
     for (const {access, ...host} of hosts) {
       const accepted = await acceptOn(host, this.#names, acceptances[access], this.#ssh, batch)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
@@ -176,12 +181,12 @@ export class DeployedKey {
     return {known, touched, failures}
   }
 
-  /** Removes the key, and returns the hosts that may still accept it. */
+  /** Removes the autopilot's SSH key from hosts, and returns those that may still accept it. */
   private async takeBack(
     hosts: readonly ReachedHost[],
     members: readonly string[],
   ): Promise<{host: ReachedHost; warning: string}[]> {
-    // The authorized_keys file of root is a link into the cluster file system, so any one member is enough.
+    // Root's authorized_keys is a link into the cluster file system, so removing the key on one node removes it on all.
     const isShared = ({label, node = ''}: ReachedHost): boolean => members.includes(node) && label.startsWith('root@')
     const left: {host: ReachedHost; warning: string}[] = []
     let isClusterDone = false
@@ -207,7 +212,7 @@ export class DeployedKey {
     return status.map(({members}) => members.map(({node}) => node)).unwrapOr([])
   }
 
-  /** Leaves out offline nodes. */
+  /** Returns the SSH addresses of the given nodes, skipping offline nodes. */
   private async nodeHosts(nodes: readonly string[]): Promise<ReachedHost[]> {
     const {context, pve} = this.parts
     return (await Promise.all(nodes.map((node) => nodeHost(pve, node, context.ssh).unwrapOr([])))).flat()

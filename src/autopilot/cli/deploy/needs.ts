@@ -8,23 +8,23 @@ import {hostOf, type RemoteHost} from '../../programs/program.js'
 import {deployAllows, guestSelector, type AutopilotSettings, type ServiceSettings} from '../../settings/settings.js'
 import {destinationsOf, isInCluster, targetsOf} from '../../settings/target.js'
 
-/** The properties of a guest that determine which access it needs. */
+/** The properties of a guest that determine which access the autopilot needs for it. */
 export interface GuestFacts {
   readonly vmid: number
-  /** Absent if the guest was deleted, or if its node is offline. */
+  /** The guest's config. Absent if the guest was deleted or its node is offline. */
   readonly config?: Readonly<Record<string, unknown>>
-  /** The Proxmox storages that receive its backups and copies. */
+  /** The Proxmox storages that receive the guest's backups and copies. */
   readonly backupStorages: readonly string[]
-  /** True if the login cannot restore all its settings through the API, or remove them from a test guest. */
+  /** True if the API login cannot restore all of the guest's settings, or cannot remove them from a test guest. */
   readonly needsRoot: boolean
 }
 
 export interface ClusterFacts {
   /** Major release of Proxmox VE. */
   readonly release: number
-  /** By service name. A guest whose VMID is unknown is absent. */
+  /** The guests by service name. Guests with an unknown VMID are omitted. */
   readonly guests: ReadonlyMap<string, GuestFacts>
-  /** The VMIDs of all guests, including those that the config file leaves out. */
+  /** The VMIDs of all guests, including those that the config file excludes. */
   readonly vmids: readonly number[]
   /** The storages that receive the backups and copies of guests that are created later. */
   readonly defaultStorages: readonly string[]
@@ -32,7 +32,7 @@ export interface ClusterFacts {
   readonly zones: ReadonlyMap<string, string>
 }
 
-/** An operation of the autopilot, as messages name it. */
+/** The name of an autopilot operation, shown in messages as the reason why access is needed. */
 export type Purpose =
   | 'backups'
   | 'copies'
@@ -50,11 +50,14 @@ export type Purpose =
 
 export interface Need {
   readonly purpose: Purpose
-  /** Absent if the need belongs to no single service. */
+  /** The service that needs the access. Absent for cluster-wide needs. */
   readonly service?: string
-  /** The guest of the service. Its VMID is absent for the guests that `guests: all` will add later. */
+  /** The service's guest. `vmid` is absent for future guests that `guests: all` will add. */
   readonly guest?: {readonly type: GuestType; readonly vmid?: number}
-  /** Set for the guests that `guests: all` will add later. `deploy` grants such access, but its absence is not a fault. */
+  /**
+   * Set for future guests that `guests: all` will add. `deploy` grants access to them, but missing access is not
+   * reported as a problem.
+   */
   readonly isAssumed?: true
 }
 
@@ -66,13 +69,13 @@ export interface PrivilegeNeed extends Need {
 export interface AccessNeeds {
   readonly facts: ClusterFacts
   readonly privileges: readonly PrivilegeNeed[]
-  /** The VMIDs of the existing guests. They do not inherit the privileges for future guests. */
+  /** The VMIDs of the existing guests, which must not inherit the privileges for future guests. */
   readonly vmids: readonly number[]
-  /** The services that have no needs, because their VMID is unknown. */
+  /** The services that get no access, because their VMID is unknown. */
   readonly notFound: readonly string[]
   /** The services whose storages and bridges are unknown, because the guest is deleted or its node is offline. */
   readonly unread: readonly string[]
-  /** The reasons to run commands as root over SSH. They apply to all nodes, because guests migrate. */
+  /** The reasons to run commands as root on the nodes over SSH. They apply to all nodes, because guests can migrate. */
   readonly nodes: readonly Need[]
   /** The hosts on which commands run over SSH. */
   readonly hosts: readonly RemoteHost[]
@@ -82,7 +85,7 @@ export interface AccessNeeds {
 
 type Grants = readonly (readonly [path: string, ...privileges: string[]])[]
 
-/** An operation, and the access that it uses. */
+/** An autopilot operation, with the privileges and SSH access that it uses. */
 interface Use extends Need {
   readonly grants?: Grants
   readonly usesNodes?: boolean
@@ -99,18 +102,24 @@ const EXPORT: Grants = [
   ['/sdn', 'SDN.Audit'],
   ['/mapping', 'Mapping.Audit'],
 ]
-/** A restore sends the name, the NICs and, for containers, the volumes as parameters. The server checks each like a change. */
+/**
+ * Privileges to restore as a new guest. The restore sends the name, NICs and container volumes as parameters, and
+ * Proxmox VE checks each like a config change.
+ */
 const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Network', 'VM.Config.Options']
-/** VM.Backup is enough to overwrite a guest, but without VM.Allocate a container does not get its firewall rules back. */
+/**
+ * Privileges to restore over a container. VM.Backup alone would work, but without VM.Allocate the firewall rules are
+ * not restored.
+ */
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
-/** A test VM gets a serial port, which is read through the console, and loses the drives of its node. */
+/** Privileges to prepare a test VM: add a serial port, read it through the console, and detach the node's drives. */
 const TEST_VM = ['VM.Config.CDROM', 'VM.Config.HWType', 'VM.Console']
-/** `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab` */
+/** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
 const SFTP = /^sftp:(?:\/\/([^/]+)|([^:/]+))/
 
 /**
- * Derives every access that runs will use. `deploy` grants the result, and `validate --online` tries it. Node upgrades are not
- * included, because the config file never schedules them.
+ * Derives all privileges and SSH access that runs will use. `deploy` grants the result, and `validate --online` tests
+ * it. Node upgrades are not included, because they are never scheduled.
  */
 export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): AccessNeeds {
   const services = settings.services.filter((service) => isInCluster(service) && !service.isGone)
@@ -119,7 +128,7 @@ export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): A
     grants.flatMap(([path, ...names]) => names.map((privilege) => ({...need, path, privilege}))),
   )
   return {
-    // Proxmox VE 8 introduced resource mappings and the privilege for bridges.
+    // Skip the privileges for resource mappings and bridges before Proxmox VE 8, which introduced them.
     privileges: privileges.filter(({privilege}) => facts.release >= 8 || !/^(?:Mapping\.|SDN\.Use)/.test(privilege)),
     vmids: facts.vmids,
     notFound: services.map(({name}) => name).filter((name) => !facts.guests.has(name)),
@@ -152,7 +161,10 @@ function guestUses(settings: AutopilotSettings, services: readonly ServiceSettin
   })
 }
 
-/** With `guests: all`, any new VM or container becomes a service with the default settings. */
+/**
+ * Returns the access needed for future guests: with `guests: all`, each new VM or container becomes a service with
+ * default settings.
+ */
 function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
   const guest = {backupStorages: facts.defaultStorages, needsRoot: false}
   return (settings.guests === undefined ? [] : ['vm', 'lxc']).flatMap((type) => {
@@ -167,7 +179,10 @@ export function futureService(type: string): ServiceSettings {
   return {name: '', type, backup: true, paths: [], exclude: [], restoreTest: {priority: 'normal'}}
 }
 
-/** @param own the ACL path of the guest */
+/**
+ * Returns the operations that the autopilot runs for one guest, with the access each needs.
+ * @param own the guest's ACL path
+ */
 function serviceUses(
   settings: AutopilotSettings,
   service: ServiceSettings,
@@ -182,7 +197,7 @@ function serviceUses(
   const uses: Use[] = [{purpose: 'monitoring', grants: [[own, 'VM.Audit']]}]
   if (deployAllows(settings, 'start_stop', service))
     uses.push({purpose: 'start and stop', grants: [[own, 'VM.PowerMgmt']]})
-  // A rollback stops and starts the guest.
+  // Updates with a snapshot need power privileges, because a rollback stops and starts the guest.
   if (update?.snapshot === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt', 'VM.Snapshot']]})
   if (update?.restart === true) uses.push({purpose: 'updates', grants: [[own, 'VM.PowerMgmt']]})
   if (update !== undefined && update.host === undefined && update.strategy !== 'plugin')
@@ -191,7 +206,7 @@ function serviceUses(
 
   uses.push(
     {purpose: 'backups', grants: [[own, 'VM.Backup'], ...guest.backupStorages.map((id) => storageGrant(id))]},
-    // The API can neither read nor write an archive.
+    // Copies need SSH to the nodes, because the API can neither read nor write a backup archive.
     {purpose: 'copies', usesNodes: targetsOf(settings, service).some((target) => !isProxmoxStorage(target))},
   )
   const resources = resourceGrants(isContainer, guest.config ?? {}, zones)
@@ -207,7 +222,8 @@ function serviceUses(
     const {storage} = settings.restoreTests
     const grants: Grants = [
       [`/pool/${TEST_POOL}`, ...NEW_GUEST, 'VM.PowerMgmt', ...agent, ...(isContainer ? [] : TEST_VM)],
-      // This only shows whether the agent of the original answers. Earlier releases have no privilege for that alone.
+      // VM.GuestAgent.Audit only reveals whether the original VM's agent responds. The privilege does not exist before
+      // Proxmox VE 9.
       ...(!isContainer && release >= 9 ? [[own, 'VM.GuestAgent.Audit'] as const] : []),
       ...resources.filter(([path]) => storage === undefined || !path.startsWith('/storage/')),
       ...(storage === undefined ? [] : [storageGrant(storage)]),
@@ -224,7 +240,10 @@ function storageGrant(storage: string): Grants[number] {
   return [`/storage/${storage}`, 'Datastore.AllocateSpace', 'Datastore.Audit']
 }
 
-/** The storages, bridges and mapped devices of a guest. A restore checks each (`check_restore_permissions` in qemu-server). */
+/**
+ * Returns the privileges for a guest's storages, bridges and mapped devices. A restore checks each
+ * (`check_restore_permissions` in qemu-server).
+ */
 function resourceGrants(
   isContainer: boolean,
   config: Readonly<Record<string, unknown>>,
@@ -248,16 +267,16 @@ function resourceGrants(
     if (bridge === undefined) return []
     const path = `/sdn/zones/${zones.get(bridge) ?? 'localnetwork'}/${bridge}`
     const use = [tag === undefined || trunks !== undefined ? path : `${path}/${tag}`, 'SDN.Use'] as const
-    // The autopilot must see the zone of a VNet to check its own privileges.
+    // The autopilot needs SDN.Audit on a VNet's zone to be able to check its own privileges.
     return zones.has(bridge) ? [use, [path, 'SDN.Audit']] : [use]
   })
 }
 
-/** The hosts that the config file names. They do not depend on the cluster. */
+/** Returns the SSH and SFTP hosts in the config file. Needs no cluster connection. */
 export function namedHosts(settings: AutopilotSettings): Pick<AccessNeeds, 'hosts' | 'sftpHosts'> {
   const ofServices = settings.services.flatMap(({host, update}) => [host, update?.host])
   const checks = settings.monitoring.services.flatMap((service) => service.checks)
-  // Checks that use the network have a host name in this field.
+  // In network health checks, `host` is a plain host name and not an SSH host.
   const ofChecks = checks.map(({host}) => (typeof host === 'object' ? (host as RemoteHost) : undefined))
   const sftp = destinationsOf(settings).map(({backup}) => {
     const [, withPort, plain] = SFTP.exec(backup.repository ?? '') ?? []

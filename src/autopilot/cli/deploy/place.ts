@@ -15,20 +15,26 @@ import {ExistingGuests} from '../../../services/create/existing.js'
 import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {creationNote, expectContainer, markContainer} from './identity.js'
 
-/** Labels the container for people. Anyone can set a tag, so it never decides where secrets go. */
+/**
+ * Tag that labels the autopilot's container for users. Anyone can set a tag, so it never decides which container
+ * receives secrets.
+ */
 export const TAG = 'homelab-autopilot'
-/** The newest that the cluster has or can get. */
+/** Default container template: the newest Debian template that the cluster has or can download. */
 const TEMPLATE = 'debian'
 const GIB = 1024 ** 3
 const WAIT_FOR = [{text: 'ip4', kind: 'ip4'}] as const
 
-/** How the container comes to run. */
+/** The plan to create or start the autopilot's container. */
 export interface ContainerPlan {
   readonly text: string
   apply(options: ApplyOptions): ResultAsync<unknown, Failure>
 }
 
-/** Plans to create the container, or to complete and start it. */
+/**
+ * Plans to create the autopilot's container, or to finish and start an existing one. Fails on the simulator, and with
+ * the same failures as planning `lxc create`.
+ */
 export function planContainer(
   pve: Pve,
   existing: Guest | undefined,
@@ -48,7 +54,7 @@ export function planContainer(
     const chosen = {...usual, ...flags, description}
     const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
     if (existing !== undefined) {
-      // The settings are only defaults for the first deployment, so they are not compared.
+      // Do not compare an existing container's settings, because the flags apply only to the first deployment.
       const expected = {...creations.expected(order!.request), settings: undefined}
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({
@@ -68,12 +74,15 @@ export function planContainer(
   })
 }
 
-/** Finds the program for the container, which has to run on Linux without Node: this one, if it is such a file. */
+/**
+ * Returns the path of the standalone Linux binary to deploy: the value of `--program`, or else the running binary.
+ * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
+ */
 export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
   const hint =
-    'Use homelab-linux-amd64 of the same version (npm run release makes it): homelab autopilot deploy --program FILE'
+    'Use homelab-linux-amd64 of the same version (npm run release builds it): homelab autopilot deploy --program FILE'
   if (named === undefined && !root.startsWith('/$bunfs/'))
-    return fail('usage', 'missing --program: the container needs homelab as one file for Linux', {hint})
+    return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   const file = named === undefined ? process.execPath : path.resolve(cwd, named)
   const start = Buffer.alloc(20)
   try {
@@ -84,7 +93,7 @@ export function programFor(named: string | undefined, root: string, cwd: string)
     return fail('not-found', `${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {hint})
   }
 
-  // ELF files name the processor at byte 18: 62 is x86-64.
+  // The ELF header stores the CPU architecture at byte 18; 62 means x86-64.
   return start.toString('latin1', 0, 4) === '\u007FELF' && start.readUInt16LE(18) === 62
     ? ok(file)
     : fail('usage', `${file} is not a program for Linux on x86-64`, {hint})

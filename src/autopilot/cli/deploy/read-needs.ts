@@ -16,12 +16,14 @@ import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.j
 import {isInCluster, targetsOf} from '../../settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
-/** The failures for a guest that is deleted or invisible, or whose name is ambiguous. */
+/** The failure kinds for a guest that is deleted, invisible to the login, or has an ambiguous name. */
 const NOT_IDENTIFIED: ReadonlySet<string> = new Set(['ambiguous-name', 'not-found', 'permission'])
 
 /**
- * Reads the guests of the config file, and derives the access that the autopilot needs. Fails if the cluster is unreachable.
- * @param login who will run the autopilot. The current login may be allowed to restore more than a deployed token.
+ * Reads the config file's guests from the cluster, and derives the access that the autopilot needs. Fails with the
+ * API's failure, e.g. `unreachable`.
+ * @param login the login that will run the autopilot; the current login may be allowed to restore more than a deployed
+ * token
  */
 export function readNeeds(
   pve: Pve,
@@ -32,7 +34,8 @@ export function readNeeds(
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
     const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
-    // A destination that cannot be resolved is reported by the listing, and must not cost the guest its other grants.
+    // Ignore destinations that cannot be resolved, so that the guest still gets its other grants. Scanning the backups
+    // reports them.
     const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
     return found.flat()
   }
@@ -42,7 +45,8 @@ export function readNeeds(
       const guest = yield* reads
         .guest(service)
         .orElse((failed) => (NOT_IDENTIFIED.has(failed.kind) ? ok(undefined) : err(failed)))
-      // The backups of a deleted guest are only visible with privileges on its VMID, unless another guest has taken it.
+      // Keep the VMID of a deleted guest, because its backups are visible only with privileges on that VMID. Drop it if
+      // another guest now uses it.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)
       const backupStorages = await storagesOf(service, guest)
@@ -67,7 +71,7 @@ export function readNeeds(
     }
 
     const defaultStorages = settings.guests === undefined ? [] : await storagesOf(futureService('vm'))
-    // Proxmox VE 7 has no SDN unless it was installed.
+    // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.
     const vnets = await pve
       .service(Readers)
       .open()

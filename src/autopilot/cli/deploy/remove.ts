@@ -13,17 +13,20 @@ import {DeployedKey} from './key.js'
 
 interface Removal {
   readonly name: string
-  /** The container, undefined if it no longer exists, or why the container with its name is not trusted. */
+  /**
+   * The autopilot's container; undefined if it no longer exists. A failure says why the container with that name is not
+   * trusted.
+   */
   readonly found: Result<Guest | undefined, Failure>
   readonly record: DeploymentRecord | undefined
   readonly settings: AutopilotSettings
   readonly flags: Parameters<typeof confirm>[2] & {readonly 'delete-backups': boolean; readonly 'dry-run': boolean}
 }
 
-/** Other users can cause these failures by giving the name of the autopilot to their own containers. */
+/** Failure kinds that other users can cause by giving their own containers the autopilot's name. */
 const NOT_OURS: ReadonlySet<string> = new Set(['ambiguous-name', 'refused'])
 
-/** Runs `deploy --remove`. The API token and the SSH key are also taken back if the container is already gone. */
+/** Runs `deploy --remove`. Revokes the API token and the SSH key even if the container is already gone. */
 export async function removeDeployment(
   command: AutopilotCommand,
   parts: DeployParts,
@@ -39,7 +42,7 @@ export async function removeDeployment(
 
   const access = parts.pve.service(DeployedAccess)
   const isReplaced = found.isErr() && NOT_OURS.has(found.error.kind) && (await command.unwrap(isGone(parts.pve, name)))
-  if (isReplaced) await command.warning(`${found.error.message}; it is not deleted`)
+  if (isReplaced) await command.warning(`${found.error.message}; that container will not be deleted`)
   const container = isReplaced ? undefined : command.unwrap(found)
   const isKnown = record?.name === name || key.listedHosts.length > 0 || (await command.unwrap(access.isGranted(name)))
   if (container === undefined && !isKnown)
@@ -48,8 +51,11 @@ export async function removeDeployment(
   const steps = [
     ...(container === undefined
       ? [`delete the API token of ${name}`]
-      : [`keep the state of ${guestLabel(container)} on this machine`, 'delete it, its disks and its API token']),
-    ...key.listedHosts.map((host) => `remove its SSH key from ${host}`),
+      : [
+          `save the state of ${guestLabel(container)} on this machine`,
+          'delete the container, its disks and its API token',
+        ]),
+    ...key.listedHosts.map((host) => `remove the autopilot's SSH key from ${host}`),
   ]
   if (flags['dry-run']) return command.present({dryRun: true, name, steps}, {text: steps.join('\n')})
   if (container === undefined) {
@@ -68,7 +74,7 @@ export async function removeDeployment(
   const state = await command.unwrap(deployment.remove())
   command.progress.stop()
   const problems = await revokeKey()
-  const where = state === undefined ? '' : `; its state is in ${state}, for the next time`
+  const where = state === undefined ? '' : `; the autopilot state is saved in ${state} for the next deployment`
   return command.present(
     {name, vmid: container.vmid, removed: true, problems, ...(state !== undefined && {state})},
     {text: `${guestLabel(container)} deleted${where}`},

@@ -15,12 +15,15 @@ import {shortList, wrapped} from './grant-text.js'
 import type {AccessNeeds} from './needs.js'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
-/** Node addresses come from the server, and are written to the SSH configuration of the container. */
+/**
+ * Valid characters of a node address. Addresses come from the server and are written to the container's SSH config, so
+ * they are checked.
+ */
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
 /**
- * Removes the lines with the comment $1, except for the line $line. All other keys stay, also if the file cannot be read. It is
- * written in place, because on Proxmox VE nodes it is a link.
+ * Shell script that removes the `authorized_keys` lines with the comment $1, except for $line. Other keys are kept,
+ * even if the file is unreadable. The file is edited in place, because on Proxmox VE nodes it is a symbolic link.
  */
 const REMOVE_LINES = `others() { LINE=$line awk -v comment="$1" "$2"'($NF != comment || $0 == ENVIRON["LINE"])' authorized_keys; }
 stale=$(others "$1" !) || exit 1
@@ -29,8 +32,9 @@ kept=$(others "$1") && cp -p authorized_keys authorized_keys.homelab && printf '
 fi`
 const IS_NODE = 'homelab:node'
 /**
- * Makes $3 the only line with the comment $1, and prints the host's own keys. The last line of the file may have no end.
- * $2: folder of the forced command, $4: the line for the account of the nodes, $5 and $6: name and text of the forced command
+ * Shell script that makes $3 the only `authorized_keys` line with the comment $1, and prints the host keys. It handles
+ * a missing final newline. $2: folder of the forced command. $4: the line to use if the host is a node. $5 and $6: name
+ * and source of the forced command.
  */
 const ACCEPT = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
 line=$3
@@ -43,52 +47,60 @@ fi
 ${REMOVE_LINES}
 grep -qxF "$line" authorized_keys || { [ -z "$(tail -c 1 authorized_keys)" ] || echo >>authorized_keys; printf '%s\\n' "$line" >>authorized_keys; } || exit 1
 cat /etc/ssh/ssh_host_*_key.pub`
-/** Removes the lines with the comment $1, and the folder $2 of the forced command. */
+/** Shell script that removes the `authorized_keys` lines with the comment $1, and the forced command's folder $2. */
 const FORGET = `cd ~/.ssh 2>/dev/null || exit 0
 rm -rf "./$2"; rmdir "\${2%/*}" 2>/dev/null; [ -f authorized_keys ] || exit 0
 line=
 ${REMOVE_LINES}`
 
-/** A host that the autopilot logs in to, as this machine's ssh knows it. */
+/** A host that the autopilot logs in to, addressed the way this machine's ssh reaches it. */
 export interface ReachedHost {
-  /** `root@docker1`, or a name from the configuration of OpenSSH. */
+  /** The SSH destination, e.g. `root@docker1` or a host alias from the OpenSSH config. */
   readonly label: string
   readonly target: SshTarget
-  /** Set for a node of the cluster. */
+  /** The node name, if the host is a cluster node. */
   readonly node?: string
 }
 
 export interface GrantedHost extends ReachedHost {
-  /** What the key may use there: the forced command, only SFTP, or any command. */
+  /** The access that the SSH key has on the host: only the forced command, only SFTP, or any command. */
   readonly access: 'gate' | 'sftp' | 'shell'
 }
 
-/** The hosts that must accept the key of the autopilot. */
+/** The hosts that must accept the deployed autopilot's SSH key. */
 export interface SshGrants {
-  /** Sorted from least to most access, because the last line wins if two of them share an `authorized_keys` file. */
+  /**
+   * The hosts, sorted from least to most access, because the last line wins if two hosts share an `authorized_keys`
+   * file.
+   */
   readonly hosts: readonly GrantedHost[]
   /** The names and addresses of all nodes. */
   readonly nodeNames: readonly string[]
-  /** The nodes that are needed but cannot be reached, each with the reason. */
+  /** One message for each node that is needed but unreachable. */
   readonly problems: readonly string[]
 }
 
-/** What identifies the key of one autopilot on a host. */
+/** The names that identify one autopilot's SSH key on a host. */
 export interface KeyNames {
   readonly comment: string
-  /** The folder of the forced command, below `~/.ssh`. It is not shared between nodes. */
+  /** The forced command's folder, relative to `~/.ssh`. Unlike `authorized_keys`, it is not shared between nodes. */
   readonly folder: string
 }
 
 export interface Acceptance {
   /** The line for `authorized_keys`. */
   readonly line: string
-  /** Replaces `line` if the account also has the forced command, because a key can have only one. */
+  /**
+   * Used instead of `line` if the account also has the forced command, because a key can have only one forced command.
+   */
   readonly lineOnNode?: string
   readonly gate?: {readonly file: string; readonly program: string}
 }
 
-/** Returns the hosts that the config file names, and all nodes if runs use them. */
+/**
+ * Returns the hosts that need the SSH key: those in the config file, and all nodes if any run needs SSH to them. Fails
+ * with the API's failure if the cluster status cannot be read.
+ */
 export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undefined): ResultAsync<SshGrants, Failure> {
   return safeTry(async function* () {
     const hosts: GrantedHost[] = []
@@ -107,9 +119,9 @@ export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undef
   })
 }
 
-/** Describes everything that the key may do, for the plan of a deployment. */
+/** Describes everything that the autopilot's SSH key may do, for the deployment plan. */
 export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts, nodeNames}: SshGrants): string[] {
-  if (hosts.length === 0) return ['no SSH access']
+  if (hosts.length === 0) return ['the container needs no SSH access']
   const on = (access: GrantedHost['access']): string[] =>
     hosts.filter((host) => host.access === access).map(({label}) => label)
   const from = ["the container's address (its subnet with DHCP)", ...(settings.deploy?.ssh_from ?? [])]
@@ -127,9 +139,13 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheldText = `restoring ${shortList(withheld)} from a folder or repository, or as root, needs --local or deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
-    ...on('sftp').map((label) => `on ${label}: only SFTP, but to all files of that user, including its SSH keys`),
+    ...on('sftp').map(
+      (label) =>
+        `on ${label}: the key may only use SFTP, but can access all files of that user, including its SSH keys`,
+    ),
     ...on('shell').map(
-      (label) => `on ${label}: ANY COMMAND as that user, because file backups, hooks and Docker cannot be restricted`,
+      (label) =>
+        `on ${label}: the key may run ANY COMMAND as that user, because file backups, hooks and Docker cannot be restricted`,
     ),
     ...onNodes.map((label) => `${label} is a node, so the key is EQUIVALENT TO ROOT on all nodes`),
   ]
@@ -142,7 +158,10 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   ]
 }
 
-/** Returns a node under the address with which the deployed autopilot connects to it. */
+/**
+ * Returns the SSH address that the deployed autopilot uses for a node. Fails with `refused` if the address is invalid,
+ * or with the failure of the node lookup.
+ */
 export function nodeHost(pve: Pve, node: string, ssh: SshSettings | undefined): ResultAsync<ReachedHost, Failure> {
   return new NodeSshService(pve, ssh)
     .target(node)
@@ -165,17 +184,18 @@ export function distinctHosts(hosts: readonly ReachedHost[]): ReachedHost[] {
   return hosts.filter((host, index) => hosts.findIndex((other) => isSameHost(other, host)) === index)
 }
 
-/** What the container has to know about a host: the lines for its `config` and `known_hosts`. */
+/** The lines for one host in the container's SSH `config` and `known_hosts` files. */
 export interface KnownHost {
   readonly config: string
   readonly keys: string
-  /** True if the account is one that the nodes use. */
+  /** True if the SSH account turned out to be on a Proxmox VE node. */
   readonly isNode: boolean
 }
 
 /**
- * Lets the autopilot log in to a host. This machine's ssh makes the connection, so the host's keys come from a host that it trusts.
- * @param batch never ask for a password or about an unknown host key
+ * Authorizes the autopilot's SSH key on a host, and returns its host keys. This machine's ssh makes the connection, so
+ * the host keys come from a trusted source. Fails with `unreachable` if ssh or the script fails.
+ * @param batch never prompt for a password or an unknown host key
  */
 export function acceptOn(
   {label, target}: ReachedHost,
@@ -195,7 +215,8 @@ export function acceptOn(
         const address = port === '22' ? host : `[${host}]:${port}`
         const keys = printed.split('\n').flatMap((text) => KEY.exec(text)?.[0] ?? [])
         const alias = target.host.replace(/^.*@/, '')
-        // A dynamic IPv6 prefix would soon differ from the one in `from=`.
+        // Force IPv4 unless the host has an IPv6 address, because a dynamic IPv6 prefix would soon stop matching the
+        // key's `from=` option.
         const family = host.includes(':') ? '' : '  AddressFamily inet\n'
         return {
           isNode: printed.split('\n').includes(IS_NODE),
@@ -207,7 +228,10 @@ export function acceptOn(
     .mapErr((failed) => ({...failed, message: `${label}: ${failed.message}`}))
 }
 
-/** Removes the key and its forced command from a host. */
+/**
+ * Removes the autopilot's SSH key and its forced command from a host. Fails with `unreachable` if ssh or the script
+ * fails.
+ */
 export function forgetOn(
   {target}: ReachedHost,
   {comment, folder}: KeyNames,
@@ -217,7 +241,7 @@ export function forgetOn(
   return remotely(ssh, target, FORGET, [comment, folder], batch)
 }
 
-/** Returns a command with which a user can remove the key. */
+/** Returns a shell command that removes the autopilot's SSH key from a host manually. */
 export function manualRemoval({target}: ReachedHost, {comment}: KeyNames): string {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
   return shellLine(['ssh', ...port, target.host, `sed -i --follow-symlinks "/ ${comment}\\$/d" .ssh/authorized_keys`])
@@ -237,5 +261,7 @@ function remotely(
 function outputOf({exitCode, stderr, stdout}: ProcessEnd): ResultAsync<string, Failure> {
   return exitCode === 0
     ? okAsync(Buffer.from(stdout).toString('utf8'))
-    : errAsync(failure('unreachable', Buffer.from(stderr).toString('utf8').trim() || `ssh ended with ${exitCode}`))
+    : errAsync(
+        failure('unreachable', Buffer.from(stderr).toString('utf8').trim() || `ssh exited with code ${exitCode}`),
+      )
 }

@@ -24,9 +24,9 @@ const PARALLEL = 4
 const MAX_OUTPUT_BYTES = 2 ** 16
 
 export interface AccessReport {
-  /** One result for the privileges, and one for each node and host. */
+  /** One test result for the API privileges, and one for SSH to each node and host. */
   readonly results: readonly TargetResult<object>[]
-  /** The access that could not be tried. */
+  /** Warnings about access that could not be tested. */
   readonly warnings: readonly string[]
 }
 
@@ -36,8 +36,9 @@ interface Trial {
 }
 
 /**
- * Tries the privileges and SSH logins that runs will use, without changing anything. Destinations are tried by listing them.
- * @param batch shares reads of the cluster with other checks
+ * Tests the API privileges and SSH logins that runs will use, without changing anything. Destinations are tested
+ * separately, by listing them.
+ * @param batch shares cluster reads with other checks
  */
 export async function tryAccess(autopilot: Autopilot, batch: object): Promise<AccessReport> {
   const {programs, settings, signal} = autopilot
@@ -63,15 +64,15 @@ export async function tryAccess(autopilot: Autopilot, batch: object): Promise<Ac
 }
 
 /**
- * Returns a finding if the token of a deployed autopilot no longer covers the config file, because a guest is new, has another
- * VMID, or uses another storage or bridge. Returns undefined if the cluster cannot be asked.
+ * Returns a finding if a deployed autopilot's API token no longer covers the config file, because a guest is new, has
+ * another VMID, or uses another storage or bridge. Returns undefined if the cluster is unreachable.
  */
 export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[] | undefined> {
   const found = await safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
     const missing = yield* unmetNeeds(pve, needs)
-    // A guest that is not found may only have moved to a VMID that the token cannot see.
+    // A guest that is not found may just have moved to a VMID that the API token cannot see.
     const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
     const problems = [
       ...(missing.length === 0
@@ -91,7 +92,7 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
   return found.unwrapOr(undefined)
 }
 
-/** One line for all access that works, and each failure with its fix. */
+/** Formats an access report: one line for everything that works, then each failure with its fix. */
 export function accessLines({results}: AccessReport): string[] {
   const working = results.flatMap((result) => (result.ok ? result.target : []))
   const failures = results.flatMap((result) =>
@@ -113,19 +114,23 @@ function clusterTrials(autopilot: Autopilot, login: string, batch: object, warni
     const {nodes} = yield* pve.repository(Inventory).resources('node')
     for (const {node, status} of nodes.toSorted((a, b) => a.node.localeCompare(b.node))) {
       if (status === 'online') trials.push({name: `SSH to ${node}`, run: () => tryNode(autopilot, pve, node, reasons)})
-      else warnings.push(`SSH to ${node} was not tried, because the node is offline`)
+      else warnings.push(`SSH to ${node} was not tested, because the node is offline`)
     }
 
     return ok(trials)
   })
 }
 
-/** The section `deploy` only limits a deployed autopilot. Any other one runs all operations, and creates guests without pools. */
+/**
+ * Returns the access that an autopilot needs if it is not deployed. It ignores the limits in the `deploy` section, and
+ * creates guests outside pools.
+ */
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): Async<AccessNeeds> {
   const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Runs work without the first, and VM.GuestAgent.Unrestricted includes the second.
+      // Finding guests without backups is optional, and VM.GuestAgent.Unrestricted already includes
+      // VM.GuestAgent.Audit.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
@@ -134,7 +139,7 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
   })
 }
 
-/** Runs a command as root, as runs do. For another SSH user, this also tries sudo. */
+/** Tests SSH to a node by running a command as root, as runs do. For a non-root SSH user, this also tests sudo. */
 function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
   return safeTry(async function* () {
     const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
@@ -154,7 +159,10 @@ function checkPrivileges(pve: Pve, needs: AccessNeeds, login: string): Async<voi
   return unmetNeeds(pve, needs).andThen((missing) => (missing.length === 0 ? ok() : missingPrivileges(missing, login)))
 }
 
-/** Asks for each path separately, because an ACL on a guest, pool or storage replaces the inherited ones. */
+/**
+ * Returns the privileges that the login lacks. Each ACL path is queried separately, because an entry on a guest, pool
+ * or storage replaces the inherited ones.
+ */
 function unmetNeeds(pve: Pve, needs: AccessNeeds): Async<PrivilegeNeed[]> {
   const certain = needs.privileges.filter(({isAssumed}) => !isAssumed)
   const missingOn = (path: string): Async<PrivilegeNeed[]> =>
@@ -184,7 +192,7 @@ function missingPrivileges(missing: readonly PrivilegeNeed[], login: string): Re
   })
 }
 
-/** `updates of dns; restore tests of dns, proxy` */
+/** Summarizes why access is needed, e.g. `updates of dns; restore tests of dns, proxy`. */
 function purposesOf(needs: readonly Need[]): string {
   const purposes = [...new Set(needs.map(({purpose}) => purpose))].map((purpose) => {
     const services = needs.flatMap((need) => (need.purpose === purpose ? (need.service ?? []) : []))

@@ -6,7 +6,10 @@ import {printableLines} from '../../../cli/output/text-width.js'
 const MAX_BYTES = {stateLog: 2 ** 20, logFile: 10 * 2 ** 20}
 const KEPT_FILES = 3
 const {O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_WRONLY} = fs.constants
-/** A link could make a root daemon write to any file, and a FIFO without a reader would block it. */
+/**
+ * Flags to open the log safely: a symbolic link could make a root daemon write to any file, and a FIFO without a reader
+ * would block.
+ */
 const FLAGS = O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK
 
 /** Returns the path of the log that every daemon writes, and that `autopilot logs` reads. */
@@ -58,7 +61,7 @@ export class DaemonLog {
   }
 }
 
-/** Opens the file for each entry, so that it may be deleted or moved at any time. */
+/** Appends to a log file. The file is reopened for each entry, so it can be deleted or moved at any time. */
 function append(file: string, text: string, maxBytes: number): void {
   fs.mkdirSync(dirname(file), {recursive: true, mode: 0o700})
   const stats = fs.lstatSync(file, {throwIfNoEntry: false})

@@ -9,7 +9,7 @@ const ENTRY = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) ([^]*)$/
 const FLAGS = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
 
 export interface LogEntry {
-  /** ISO 8601. */
+  /** When the log entry was written, in ISO 8601. */
   readonly time: string
   readonly message: string
 }
@@ -43,7 +43,7 @@ export class LogReader {
     try {
       const {ino, size} = fs.fstatSync(descriptor)
       const known = offsets.get(ino) ?? this.#offsets.get(ino) ?? 0
-      // A shorter file was truncated, or is a new file with a reused inode.
+      // A log file shorter than the last read position was truncated or replaced, so read it from the start.
       const start = known > size ? 0 : known
       const bytes = Buffer.alloc(size - start)
       fs.readSync(descriptor, bytes, 0, bytes.length, start)

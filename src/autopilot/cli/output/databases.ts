@@ -2,7 +2,7 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {DatabasePlan} from '../../settings/database.js'
 
-/** With more SQLite databases than this, only their number is shown. */
+/** If a service has more SQLite databases than this limit, they are counted instead of listed. */
 const MAX_LISTED_FILES = 5
 
 const METHODS = dictionary<string>({
@@ -13,7 +13,9 @@ const METHODS = dictionary<string>({
   stop: 'copied while it is stopped',
 })
 
-/** Returns a line for each database of a service that says how it is captured, or why it cannot be. */
+/**
+ * Returns a line for each of a service's databases that says how it is backed up, or why it cannot be backed up safely.
+ */
 export function databaseLines(service: string, plans: readonly DatabasePlan[]): string[] {
   const files = plans.filter(({engine}) => engine === 'sqlite')
   const isSummarized = files.length > MAX_LISTED_FILES

@@ -1,10 +1,13 @@
 import {printable, textWidth, truncateMiddle} from '../../../cli/output/text-width.js'
 import {transferText, type TransferStatus} from '../../settings/transfer.js'
 
-/** More lines could exceed the height of the terminal, and could not be erased. */
+/** Limit for progress lines. Lines that scroll off the terminal could not be erased. */
 const MAX_LINES = 8
 const MIN_NAME_WIDTH = 8
-/** The widest line without its name, with an indent. A fixed width keeps the names from changing with the figures. */
+/**
+ * Width of the longest progress line, excluding the service name. A fixed width keeps names from being truncated
+ * differently as the numbers change.
+ */
 const RESERVED_WIDTH = '    backing up  1023 MiB of ~1023 GiB, 11.5 MiB/s, 23h 59m left '.length
 
 /** Formats transfers for a terminal, one line each. */

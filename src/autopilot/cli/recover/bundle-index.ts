@@ -1,14 +1,20 @@
 import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 
-/** The folder in a bundle with everything but the export. `diff` and `apply` skip folders whose names start with a dot. */
+/**
+ * The recovery bundle's folder for everything except the cluster export. `diff` and `apply` skip it, because its name
+ * starts with a dot.
+ */
 export const BUNDLE_FOLDER = '.recovery'
 export const BUNDLE_INDEX = `${BUNDLE_FOLDER}/bundle.json`
 
 const text = z.string()
 const name = text.check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
 
-/** A path that cannot replace the client's config, its login or the signing key. */
+/**
+ * Schema for a file path in a recovery bundle. It rejects paths that would overwrite the client's config, its login or
+ * the signing key.
+ */
 export const configPath = text.check(
   z.regex(/^(?:homelab-autopilot\.yaml|(?:services\.d|plugins\.d|secrets\/recovered)\/.+)$/),
   z.refine((file) => file.split('/').every((part) => !/^\.{0,2}$/.test(part) && !/\p{Cc}/u.test(part))),
@@ -48,7 +54,10 @@ const indexSchema = z.object({
 })
 export type BundleIndex = z.infer<typeof indexSchema>
 
-/** Returns undefined if the index is missing or malformed, as in the exports of earlier versions. */
+/**
+ * Parses a recovery bundle's index. Returns undefined if the index is malformed or missing, as in exports from older
+ * versions.
+ */
 export function parseIndex(json: string | undefined): BundleIndex | undefined {
   const value = Result.fromThrowable((): unknown => JSON.parse(json ?? ''))().unwrapOr(undefined)
   return indexSchema.safeParse(value).data

@@ -25,7 +25,7 @@ import {portableConfig, type PortableConfig} from './portable-config.js'
 
 const MAX_AGE_MS = 300_000
 
-/** The destinations of one run share their reads, because an export takes hundreds of requests. */
+/** Caches cluster reads across the destinations of one run, because a cluster export takes hundreds of requests. */
 class RecentReads {
   readonly #reads = new Map<string, {readonly at: number; readonly value: unknown}>()
 
@@ -47,7 +47,7 @@ export function readConfig(
   environment: AppEnvironment,
   withSecrets: boolean,
 ): Async<PortableConfig> {
-  // The commands in the config file are run to read its secrets.
+  // Read the approved copy of a project config file, because reading its secrets runs the commands in it.
   return (settings.approved?.locate() ?? ok(settings.file)).asyncAndThen((main) =>
     ResultAsync.fromPromise(portableConfig(settings, environment, {main, signal, withSecrets}), (error) =>
       failure(
@@ -58,7 +58,10 @@ export function readConfig(
   )
 }
 
-/** Returns the signing key as text. It is generated if needed, so that a kit from before the first backup has it. */
+/**
+ * Returns the backup signing key as text. Can generate the key, so that a recovery kit made before the first backup
+ * includes it.
+ */
 export function signingKeyText(autopilot: Autopilot, create: boolean): string | undefined {
   return signingKeyOf(autopilot, create) && smallText(autopilot.installation.keyFile)?.trim()
 }
@@ -104,7 +107,7 @@ export function collectBundle(
     const files = new Map([
       ...(exported === undefined ? [] : exportFiles(exported)),
       [BUNDLE_INDEX, `${JSON.stringify(index, undefined, 2)}\n`],
-      // For people who restore the bundle by hand.
+      // Add a copy of the config file at an obvious path, for users who restore the bundle manually.
       [`${BUNDLE_FOLDER}/${AUTOPILOT_FILE}`, config.files.find(({path}) => path === AUTOPILOT_FILE)?.text ?? ''],
     ])
     const existing = hasCluster ? yield* reads.once('vmids', () => existingVmids(autopilot)) : []
@@ -128,7 +131,7 @@ function existingVmids(autopilot: Autopilot): Async<number[]> {
     .map(({guests}) => guests.map(({vmid}) => vmid))
 }
 
-/** Finds the container from `deploy` in which this process runs. */
+/** Returns the deployment that this process runs in; undefined outside a container created by `deploy`. */
 async function deploymentOf(autopilot: Autopilot): Promise<BundleIndex['deployment']> {
   const {guests} = await new ResultAsync(autopilot.cluster())
     .andThen((pve) => pve.repository(Inventory).resources('vm'))

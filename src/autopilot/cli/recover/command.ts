@@ -13,7 +13,7 @@ import type {OpenedRecovery} from './open.js'
 import type {RecoveryHost} from './read-bundle.js'
 import {isComplete, planDocument, planText, reportText} from './text.js'
 
-/** Base of the commands that plan or run a recovery. */
+/** Base class for the commands that plan or run a recovery. */
 export abstract class RecoveryCommand extends AutopilotCommand {
   protected recoveryHost(): RecoveryHost {
     const trust = (question: string): Promise<boolean> => this.unwrap(this.prompt.confirm(question, '--kit', false))
@@ -27,13 +27,13 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     }
   }
 
-  /** Prints a plan. The exit code is 10 if it would not bring everything back. */
+  /** Prints a recovery plan. The exit code is 10 if the plan would not restore everything. */
   protected showPlan(plan: RecoveryPlan): object {
     if (!isComplete(plan)) this.endWith(EXIT_CODES['check-failed'])
     return this.present(planDocument(plan), {text: planText(plan)})
   }
 
-  /** Carries out the open steps of a recorded recovery, and prints its report. */
+  /** Runs the remaining steps of a recorded recovery, and prints its report. */
   protected carryOut(autopilot: Autopilot, opened: OpenedRecovery, run: string): Promise<object> {
     const {environment, signal} = this
     const options: RecoveryOptions = {
@@ -62,7 +62,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     )
   }
 
-  /** After a complete recovery of all services, prints its report and offers to start the autopilot the way it ran before. */
+  /** After a complete recovery, prints the report and offers to start the autopilot the same way it ran before. */
   protected async offerStart(
     autopilot: Autopilot,
     {bundle}: OpenedRecovery,
@@ -77,7 +77,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     const [command, ...flags] = startCommand(bundle)
     const line = ['homelab', 'autopilot', command, ...flags].join(' ')
     this.note('\nTwo autopilots would run every job twice, and delete backups that the other one needs.')
-    const question = `Has the old autopilot stopped for good, so that "${line}" can start the new one?`
+    const question = `Has the old autopilot stopped permanently, so that "${line}" can start the new one?`
     if (!(await this.unwrap(this.prompt.confirm(question, line, false)))) return
     const {context} = this.globals
     const selectors = [`--file=${installedFile}`, ...(context === undefined ? [] : [`--context=${context}`])]

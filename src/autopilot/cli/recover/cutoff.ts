@@ -6,7 +6,9 @@ import type {Cutoff} from '../../catalog/destination.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 
-/** An intruder's backups have valid signatures, so only the user can know that they are forged. */
+/**
+ * Shown before a recovery. An intruder's backups have valid signatures, so only the user can know that they are forged.
+ */
 export const BREAK_IN_NOTE =
   'After ransomware or a break-in, add --before WHEN: the newest backups may be forged, and may run commands.'
 
@@ -26,7 +28,8 @@ interface CutoffFlagValues {
 }
 
 /**
- * Returns undefined without `--before`. The time is in whole seconds, so that a resumed recovery can repeat it. Fails with `usage`.
+ * Parses the break-in flags; returns undefined without `--before`. The time is rounded to seconds, so that a resumed
+ * recovery can repeat it exactly. Fails with `usage` if the other flags are used without `--before`.
  * @param now ms since 1970
  */
 export function cutoffOf(flags: CutoffFlagValues, now: number): Result<Cutoff | undefined, Failure> {
@@ -34,7 +37,9 @@ export function cutoffOf(flags: CutoffFlagValues, now: number): Result<Cutoff | 
   if (before !== undefined)
     return ok({time: Math.floor(momentAt(before, now).getTime() / 1000) * 1000, fingerprints, trusted})
   if (fingerprints.length + trusted.length === 0) return ok(undefined)
-  return fail('usage', '--fingerprint and --trust need --before', {hint: 'Add a time before the break-in'})
+  return fail('usage', '--fingerprint and --trust need --before', {
+    hint: 'Add --before with a time before the break-in',
+  })
 }
 
 /** Fails with `not-found` if `--trust` names a destination that the recovered config lacks. */

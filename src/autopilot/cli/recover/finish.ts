@@ -9,7 +9,10 @@ import type {OpenedRecovery} from './open.js'
 
 const SUBJECT = 'autopilot'
 
-/** Installs the config file. The scheduler is left to the user, who alone knows that the old one is no longer running. */
+/**
+ * Installs the recovered config file, but does not start the daemon: only the user knows whether the old one has
+ * stopped. Fails with `refused` if a file cannot be written.
+ */
 export function installAutopilot(
   opened: OpenedRecovery,
   {mapping, request}: RecoveryPlan,
@@ -21,7 +24,7 @@ export function installAutopilot(
       const manual: Note[] = [
         ...kept.map((file) => ({
           subject: SUBJECT,
-          message: `${file} already exists with other contents, and was left as it is`,
+          message: `${file} already exists with different content, and was not overwritten`,
           hint: `The recovered config file is ${opened.configFile}`,
         })),
         ...(request.before === undefined ? [] : [afterBreakIn(configFile)]),
@@ -43,12 +46,12 @@ function afterBreakIn(configFile: string): Note {
   }
 }
 
-/** Returns the words after `homelab autopilot` that start it the way it ran before. */
+/** Returns the `homelab autopilot` arguments that start the autopilot the same way it ran before the disaster. */
 export function startCommand({deployment}: Bundle): [string, ...string[]] {
   return deployment === undefined ? ['install', '--start'] : ['deploy']
 }
 
-/** Replaces the names of mapped storages and nodes in a config file, and leaves all other text as it is. */
+/** Replaces the names of mapped storages and nodes in a config file, and preserves all other text. */
 export function withMapping(text: string, mapping: readonly Mapped[]): string {
   const edits: {readonly start: number; readonly end: number; readonly to: string}[] = []
   const visitor: visitor = {

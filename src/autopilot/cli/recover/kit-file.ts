@@ -16,14 +16,16 @@ const kitSchema = z.strictObject({
   folder: text,
   repository: text,
   password: text,
-  /** A copy of the password that is stored next to the repository. */
+  /** The generated repository password, which is also stored next to the repository. */
   generated_password: text,
   variables,
   files: variables,
   ssh: z.optional(z.strictObject({config: text, known_hosts: text, key: text})),
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
-  /** Only if no recovery bundle would survive together with the backups. */
+  /**
+   * The config files. Included in the recovery kit only if no recovery bundle would survive together with the backups.
+   */
   config: z.optional(z.record(configPath, z.string())),
   guests: z.optional(
     z.array(z.strictObject({service: name, vmid: z.string().check(z.regex(/^\d{3,9}$/)), type: guestType})),
@@ -31,14 +33,14 @@ const kitSchema = z.strictObject({
 })
 export type KitContent = z.infer<typeof kitSchema>
 
-/** Returns the content of a kit as YAML. Every value is a text, so a password such as 007 needs no quotes. */
+/** Formats a recovery kit as YAML. Every value is read back as a string, so a password such as 007 needs no quotes. */
 export function kitYaml(content: KitContent): string {
   return stringify(content, {schema: 'failsafe', lineWidth: 0, aliasDuplicateObjects: false})
 }
 
 /**
- * Lists what a finder of a kit could do.
- * @param hasEncryptedBundle true if its destination is encrypted, so that the bundle there contains secrets
+ * Lists what someone who finds the recovery kit could do with it.
+ * @param hasEncryptedBundle true if the kit's destination is encrypted, so that its recovery bundle contains secrets
  */
 export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): string[] {
   const {config, destination = 'its destination', repository, signing_key: key, ssh, storages = []} = content
@@ -49,8 +51,8 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
   return [
     isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
     isLocal && `read all backups at ${destination}, given access to its disk`,
-    hasLogin && 'do everything else that this login allows at the storage provider',
-    ssh?.key !== undefined && 'log in wherever its SSH key is accepted',
+    hasLogin && 'do everything else that the storage login in the kit allows at the storage provider',
+    ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
     (hasEncryptedBundle || config !== undefined) &&
       'get every secret that your config file refers to, including the logins of your other destinations',
     servers.length > 0 && `read the guest backups on ${servers.join(', ')}, and delete them if that login allows it`,
@@ -58,7 +60,10 @@ export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): stri
   ].filter((risk) => risk !== false)
 }
 
-/** Reads a kit, which may have been typed from paper. Fails with `not-found` or `config-invalid`, and never quotes a value. */
+/**
+ * Reads a recovery kit, which may have been retyped from paper. Fails with `not-found` or `config-invalid`. Errors
+ * never quote a value from the kit.
+ */
 export function readKit(file: string): Result<KitContent, Failure> {
   return Result.fromThrowable(
     () => fs.readFileSync(file),
@@ -72,12 +77,12 @@ export function readKit(file: string): Result<KitContent, Failure> {
 }
 
 function parseKit(content: string, file: string): Result<KitContent, Failure> {
-  const invalid = (problem: string, hint = 'Compare it with the printed kit') =>
+  const invalid = (problem: string, hint = 'Compare the file with the printed kit') =>
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
   if (/^(?:backup:|## Start from nothing)/m.test(content))
     return invalid(
-      'it is from an earlier version',
-      'Follow the steps that are printed on it, or use --from DESTINATION',
+      'the kit was made by an earlier version of homelab',
+      'Follow the steps that are printed on the kit, or use --from DESTINATION',
     )
   const lineCounter = new LineCounter()
   const document = parseDocument(content, {schema: 'failsafe', lineCounter, prettyErrors: false})
@@ -87,7 +92,9 @@ function parseKit(content: string, file: string): Result<KitContent, Failure> {
   const parsed = kitSchema.safeParse(Result.fromThrowable((): unknown => document.toJS())().unwrapOr(undefined))
   if (parsed.success) {
     const {config, folder, repository} = parsed.data
-    return (config ?? folder ?? repository) === undefined ? invalid('it has no folder or repository') : ok(parsed.data)
+    return (config ?? folder ?? repository) === undefined
+      ? invalid('the kit names no folder or repository')
+      : ok(parsed.data)
   }
 
   const issue = parsed.error.issues[0]!

@@ -1,13 +1,13 @@
 import encodeQr from 'qr'
 import {kitNotes, type Kit} from './kit.js'
 
-/** Bytes in one code, few enough that a phone can read it from paper. */
+/** Maximum bytes per QR code, low enough for a phone to scan it from paper. */
 const MAX_BYTES = 900
 
 const escaped = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 
-/** Returns the recovery kit as a page for the printer. Phones can read its files as QR codes, which saves typing passwords. */
+/** Returns the recovery kit as a printable HTML page. Its QR codes save typing the passwords. */
 export function kitPage(kit: Kit): string {
   const {computer, files} = kit
   const codes = files.flatMap(({name, text}) => {
@@ -38,7 +38,7 @@ ${codes.join('\n')}
 `
 }
 
-/** Splits a text at line breaks into parts that fit into a code. */
+/** Splits a text at line breaks into chunks that each fit into a QR code. */
 function partsOf(text: string): string[] {
   const parts = ['']
   for (const line of text.split(/(?<=\n)/)) {

@@ -7,12 +7,15 @@ import {smallText} from '../../recovery/access.js'
 import type {Programs} from '../../programs/program.js'
 import type {DestinationSettings} from '../../settings/settings.js'
 
-/** Default SSH keys give access to much more than the backups, so the kit never contains them. */
+/**
+ * Matches default SSH key names. Such keys give access to much more than the backups, so the recovery kit never
+ * contains them.
+ */
 const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
-/** `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab` */
+/** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
 const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
 
-/** What a new machine needs to log in to an SFTP repository. */
+/** The SSH settings and keys that a new machine needs to log in to an SFTP repository. */
 export interface SshAccess {
   /** Lines for ~/.ssh/config. */
   readonly config?: string
@@ -20,7 +23,7 @@ export interface SshAccess {
   readonly key?: string
 }
 
-/** Returns where the key of a destination is installed, relative to ~/.ssh. */
+/** Returns the file name of a destination's SSH key, relative to ~/.ssh. */
 export const sshKeyName = (destination: string): string => `${destination}.key`
 
 /** Returns the SSH settings, key and host keys of an SFTP repository; undefined for other destinations. */
@@ -48,7 +51,7 @@ export async function sshInKit(
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
-  const lack = `an SSH key for ${name}. On the new machine, first run: ${shellLine(['ssh-copy-id', ...words])}. To print a key, give ${host} its own IdentityFile in ~/.ssh/config`
+  const lack = `an SSH key for ${name}. On the new machine, first run: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the kit, give ${host} its own IdentityFile in ~/.ssh/config`
   return {
     ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(valuesOf, programs)), key}),
     missing: key === undefined ? [lack] : [],
@@ -57,7 +60,7 @@ export async function sshInKit(
 
 type SshSettings = (key: string) => string[]
 
-/** Returns the settings of SSH for a host. */
+/** Returns the effective OpenSSH settings for a host. */
 async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
   const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
   const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
@@ -73,6 +76,6 @@ async function hostKeys(valuesOf: SshSettings, programs: Programs): Promise<stri
   return trimmedLines(found.unwrapOr('')).filter((line) => !line.startsWith('#'))
 }
 
-/** ssh takes the home folder from the account, not from HOME. */
+/** Expands `~` the way ssh does: to the account's home folder, not to $HOME. */
 const atHome = (file: string): string =>
   file.startsWith('~/') ? path.join(os.userInfo().homedir, file.slice(2)) : file

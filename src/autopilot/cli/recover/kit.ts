@@ -36,35 +36,35 @@ const STDOUT = 1
 const COMMAND = 'homelab autopilot recover --kit kit.yaml'
 const PRINT = 'homelab autopilot recovery-kit'
 
-/** What opens one destination on a new machine. */
+/** A recovery kit: everything a new machine needs to open one backup destination. */
 export interface Kit {
   readonly computer: string
   readonly at: string
   readonly places: readonly {readonly name: string; readonly address: string; readonly services: readonly string[]}[]
-  /** The kit file. */
+  /** The files that make up the recovery kit, with their names and content. */
   readonly files: readonly {readonly name: string; readonly text: string}[]
-  /** Commands in their order, each with its purpose. */
+  /** The commands to run after a disaster, in order, each with its purpose. */
   readonly steps: readonly {readonly why: string; readonly command: string}[]
-  /** The fingerprints of the encryption keys that the kit leads to, by their storage. */
+  /** Fingerprints of the encryption keys that the kit gives access to, by storage. */
   readonly keys: Readonly<Record<string, string>>
-  /** What a finder of the kit could do, each as the end of a sentence. */
+  /** What someone who finds the kit could do. Each item completes "Anyone who has this kit can …". */
   readonly risks: readonly string[]
-  /** What is needed to rebuild hosts, such as the disk assignments of a NAS. */
+  /** Information needed to rebuild hosts, such as the disk assignments of a NAS. */
   readonly hostNotes?: readonly string[]
-  /** What is needed as well, but could not be read. */
+  /** Items that belong in the recovery kit but could not be read. */
   readonly missing: readonly string[]
 }
 
 interface Draft extends Pick<Kit, 'hostNotes' | 'keys' | 'missing'> {
   readonly content: KitContent
-  /** The content by the sections that can be read independently. A section that could not be read is absent. */
+  /** The kit's content, split into sections that are read independently. A section that could not be read is absent. */
   readonly sections: Readonly<Record<string, unknown>>
 }
 
 /**
- * Makes a recovery kit. Call `remember` once it was printed. Fails with `not-found` for an unknown destination, or if a password
- * cannot be read.
- * @param name by default, the destination that is most likely to survive
+ * Creates a recovery kit. Call `remember` after printing it. Fails with `not-found` for an unknown destination, or if a
+ * password cannot be read.
+ * @param name the destination; defaults to the one that is most likely to survive
  */
 export function recoveryKit(
   autopilot: Autopilot,
@@ -92,7 +92,7 @@ export function recoveryKit(
       places:
         destination === undefined ? [] : [{name: destination.name, address, services: destination.services ?? stored}],
       files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
-      steps: [...(settings.monitoring.cluster ? [login] : []), {why: 'Bring everything back', command: COMMAND}],
+      steps: [...(settings.monitoring.cluster ? [login] : []), {why: 'Restore the homelab', command: COMMAND}],
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
       ...(hostNotes.length > 0 && {hostNotes}),
@@ -109,7 +109,10 @@ export function recoveryKit(
   })
 }
 
-/** Prefers a destination at another site, then one that has all services, then an immutable one, then an encrypted one. Undefined if none holds a bundle. */
+/**
+ * Chooses the recovery kit's destination. Prefers one at another site, then one with all services, then an immutable
+ * one, then an encrypted one. Returns undefined if no destination holds a recovery bundle.
+ */
 function kitDestination(
   autopilot: Autopilot,
   name: string | undefined,
@@ -127,7 +130,7 @@ function kitDestination(
   const score = (destination: DestinationSettings): number => {
     const {backup, isImmutable, isPrimary, services} = destination
     const {repository} = backup
-    // Only the settings count. Whether a disk is mounted today must not change the kit.
+    // Rank destinations by their settings only, so that the kit does not depend on which disk is mounted today.
     const isRemote = repository !== undefined && !repository.startsWith('/')
     const location = locations.ofCopy(
       destination,
@@ -146,13 +149,19 @@ function kitDestination(
   return ok(candidates.toSorted((a, b) => score(b) - score(a))[0])
 }
 
-/** The password is left out of the digests: it survives whenever its repository does, and each rotating disk has its own. */
+/**
+ * Returns a repository's generated password. It is ignored when checking for an outdated kit, because it is stored next
+ * to the repository and differs for each rotating disk.
+ */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
   return (await repositoryLogin(autopilot, destination)).unwrapOr(undefined)?.['RESTIC_PASSWORD']
 }
 
-/** @param withNodeSecrets read the secrets of storages over SSH */
+/**
+ * Collects the content of a recovery kit.
+ * @param withNodeSecrets also read storage secrets from the nodes over SSH
+ */
 function draftKit(
   autopilot: Autopilot,
   environment: AppEnvironment,
@@ -166,7 +175,8 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
-    // A backup server may survive the folder with the bundle.
+    // A Proxmox Backup Server may survive the loss of the local folder with the recovery bundle. The kit must then
+    // contain the config itself.
     const address = opener.content.repository ?? opener.content.folder
     const isAtRisk =
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
@@ -207,7 +217,10 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<D
   })
 }
 
-/** The kit needs no storages if its destination has all guests, and the keys of the storages in its encrypted bundle. */
+/**
+ * Returns the kit's section about Proxmox storages. It is empty if the kit's destination has all guests, and its
+ * encrypted bundle has the storage keys.
+ */
 async function storageDraft(
   autopilot: Autopilot,
   destination: DestinationSettings | undefined,
@@ -236,7 +249,9 @@ async function storageDraft(
   return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
 }
 
-/** Returns a reminder for each printed kit that a new one would differ from, and for each secret that no kit leads to. */
+/**
+ * Returns a reminder for each printed recovery kit that is outdated, and for each secret that no printed kit covers.
+ */
 export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<string[]> {
   const {settings} = autopilot
   const printed = printedKits(autopilot)
@@ -259,9 +274,9 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
   return [
     ...(locked === undefined
       ? []
-      : [`the password of a repository may be only on this computer; to print it: ${PRINT}${flag}`]),
+      : [`the password of a repository may exist only on this machine; to print it: ${PRINT}${flag}`]),
     ...unprintedKeys(autopilot, storages).map(
-      (name) => `the encryption key of ${name} may be only on the nodes; to print it: ${PRINT}`,
+      (name) => `the encryption key of ${name} may exist only on the nodes; to print it: ${PRINT}`,
     ),
   ]
 }
@@ -275,12 +290,12 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
   return sections.some(([key, value]) => sectionDigest(value) !== digests[key])
 }
 
-/** Returns the sentences around the kit file. */
+/** Returns the instructions and warnings that are printed with the recovery kit. */
 export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
   return [
-    `Made on ${at.slice(0, 10)}. Keep it in another building than your computers.`,
+    `Created on ${at.slice(0, 10)}. Keep this kit in a different building from your servers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
-    'After a disaster, save this as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be left out.',
+    'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
     BREAK_IN_NOTE,
     ...hostNotes,
@@ -288,7 +303,7 @@ export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): stri
   ]
 }
 
-/** Returns the kit for the terminal and for `recover --kit`. */
+/** Formats the recovery kit as text for the terminal. `recover --kit` reads the same text. */
 export function kitText(kit: Kit): string {
   const comments = [`Recovery kit of ${kit.computer}`, ...kitNotes(kit)].map(
     (line) => `# ${line.replaceAll(/\s+/g, ' ')}\n`,
@@ -296,17 +311,17 @@ export function kitText(kit: Kit): string {
   return `${comments.join('')}\n${kit.files.map(({text}) => text).join('')}`
 }
 
-/** Writes a kit to a file that only the user can read. Fails with `refused`. */
+/** Writes a recovery kit to a file that only the user can read. Fails with `refused` if the file cannot be written. */
 export function saveKit(file: string, text: string, environment: AppEnvironment): Result<void, Failure> {
   return attempt(file, () => replaceFile(file, text, environment.unique()))
 }
 
-/** Makes sure that nobody else can read the file that the kit is written to. */
+/** If stdout is redirected to a file, makes that file private, because the recovery kit contains passwords. */
 export function protectOutput(): void {
   try {
     const stats = fs.fstatSync(STDOUT)
     if (stats.isFile()) fs.fchmodSync(STDOUT, stats.mode & 0o700)
   } catch {
-    // The file belongs to another user.
+    // The permissions cannot be changed if the output file belongs to another user.
   }
 }

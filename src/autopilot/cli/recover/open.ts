@@ -21,32 +21,42 @@ import type {ConfigFile} from './portable-config.js'
 import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost} from './read-bundle.js'
 import {adaptConfig, attempt, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
-/** Lists the guests that `guests: all` cannot find in an empty cluster. It is not installed. */
+/**
+ * Temporary file that lists the bundle's guests, because `guests: all` finds none in an empty cluster. It is not
+ * installed with the config.
+ */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
-const CHECK_KIT = 'Check the kit for typing errors. If the backups have moved, change their address in it'
+const CHECK_KIT = 'Check the kit for typing errors. If the backups have moved, change their address in the kit'
 
-/** The path of a kit file, or a destination: its name in the config file, a folder, or a restic repository. */
+/**
+ * Where a recovery starts: a kit file, or a destination (its name in the config file, a folder, or a restic
+ * repository).
+ */
 export type RecoverySource = {readonly kit: string} | {readonly from: string}
 
 export interface Installed {
-  /** The config file at its default path. */
+  /** Path of the installed config file. */
   readonly configFile: string
-  /** Existing files with other contents, which were left alone. */
+  /** Existing files that have different content and were not overwritten. */
   readonly kept: readonly string[]
 }
 
 export interface OpenedRecovery {
   readonly bundle: Bundle
   /**
-   * The original config, usable on this machine: it uses the current context, and the signing key next to it. The path is the
-   * same whenever the same source is opened. The guests of the bundle are listed as services, also under `guests: all`.
+   * Path of the working copy of the recovered config file. The copy uses the current context and the signing key next
+   * to it, and lists the bundle's guests as services even with `guests: all`. The same source always yields the same
+   * path.
    */
   readonly configFile: string
-  /** The destination from which the bundle was read. Absent if the kit had to stand in for it. */
+  /**
+   * The destination that the recovery bundle was read from. Absent if the config came from the recovery kit instead.
+   */
   readonly destination?: string | undefined
   /**
-   * Puts the config, its secrets and the signing key at their default paths. Can be repeated. `edit` changes the config files.
-   * After a break-in the key is left out, so that the next backup creates a new one and forged signatures are worthless.
+   * Installs the config, its secrets and the signing key at their default paths. Safe to repeat. `edit` transforms the
+   * config files. After a break-in the key is omitted, so the next backup creates a new key and forged signatures
+   * become invalid.
    */
   install(edit?: (text: string) => string): Result<Installed, Failure>
 }
@@ -67,13 +77,17 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<
   })
 }
 
-/** The existing config is newer than the one in the bundle, so it is used, and there is nothing to install. */
+/**
+ * Opens a destination named in this machine's config file. That file is newer than the bundle's, so it is used and
+ * nothing is installed.
+ */
 function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string): Async<OpenedRecovery> {
   const {environment} = host
   return safeTry(async function* () {
     const target = bundleTargets(settings).find(({destination}) => destination.name === name)
     if (target === undefined) {
-      const hint = 'Only folders and restic repositories hold one, unless backup.export_cluster is false'
+      const hint =
+        'Only folders and restic repositories hold a recovery bundle, and not if backup.export_cluster is false'
       return fail('not-found', `--from: ${name} holds no recovery bundle`, {hint})
     }
 
@@ -94,7 +108,10 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
   })
 }
 
-/** @param advice what to check first if the destination cannot be opened */
+/**
+ * Opens the destination that a recovery kit describes.
+ * @param advice the hint to show if the destination cannot be opened
+ */
 function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<OpenedRecovery> {
   const {environment} = host
   const folder = workingFolder(host, kit.repository ?? kit.folder ?? JSON.stringify(kit.config))
@@ -103,9 +120,11 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const removeSsh = yield* installSsh(kit, environment)
     const named = usesDestination(kit, host) ? destinationConfig(kit) : undefined
     const read = named && (await readFrom(host, `${folder}-bundle`, named, knownKey))
-    // A mistyped key or host name would otherwise take precedence over the corrected one.
+    // Remove the kit's SSH settings after a failure. Otherwise a mistyped key or host name would take precedence over
+    // the corrected one.
     if (read?.isErr()) yield* removeSsh()
-    // The config in a kit is for the case that its folder was lost, and only a backup server is left.
+    // Fall back to the config in the kit if the folder with the recovery bundle is lost and only a backup server is
+    // left.
     const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
     const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
     const access = isLost ? undefined : named
@@ -115,7 +134,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const context = (await currentContext(environment, host.context))?.name
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
-    // The kit has supplied the login of the destination that was opened.
+    // The opened destination's login is not missing, because the recovery kit supplied it.
     const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
@@ -137,7 +156,10 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
   })
 }
 
-/** After a break-in, the config on paper is safer than a bundle in a folder, which the intruder may have replaced. */
+/**
+ * True if the recovery should read the bundle at the kit's destination. After a break-in, a config in the kit is safer
+ * than a bundle in a folder, which the intruder may have replaced.
+ */
 function usesDestination({config, destination = '', folder, repository}: KitContent, {cutoff}: RecoveryHost): boolean {
   if ((repository ?? folder) === undefined) return false
   return config === undefined || cutoff === undefined || cutoff.trusted.includes(destination)
@@ -153,7 +175,7 @@ function isLoginOf(position: number, lack: string): boolean {
   return lack.includes(`${section}.repository`) || lack.includes(`${section}.environment_file`)
 }
 
-/** Reads the bundle through a config that has only this destination, and a state database of its own. */
+/** Reads the recovery bundle using a temporary config with only this destination, and a separate state database. */
 function readFrom(
   host: RecoveryHost,
   folder: string,
@@ -178,7 +200,10 @@ function readFrom(
   })
 }
 
-/** A kit contains the config itself if no bundle would survive together with the backups. */
+/**
+ * Builds a recovery bundle from the config in a kit. A kit contains the config if no bundle would survive together with
+ * the backups.
+ */
 function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
   const index: BundleIndex = {
     version: 1,
@@ -193,12 +218,17 @@ function bundleInKit({config = {}, guests = []}: KitContent): StoredBundle {
       savedConfig: '',
     })),
     storages: [],
-    lacks: guests.length === 0 ? [] : ['the configuration of the cluster, because the config is from the kit'],
+    lacks:
+      guests.length === 0
+        ? []
+        : ['the configuration of the cluster, because the config file comes from the recovery kit'],
   }
   return {index, time: Date.now(), exportFiles: new Map(), skipped: []}
 }
 
-/** Writes the files that a person needs into the working folder: the system files of the nodes, and the secrets of storages. */
+/**
+ * Writes the files for manual recovery steps into the working folder: the nodes' system files and the storage secrets.
+ */
 function unpackBundle(
   {environment}: RecoveryHost,
   folder: string,
@@ -267,7 +297,10 @@ function isSettings(file: ConfigFile): boolean {
   return file.path === AUTOPILOT_FILE || file.path.startsWith('services.d/')
 }
 
-/** Each cutoff has its own folder, because an earlier attempt may have left the plugins and services of a forged bundle. */
+/**
+ * Returns the recovery's working folder. Each `--before` time gets its own, because an earlier attempt may have left
+ * plugins and services from a forged bundle.
+ */
 function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
   const key = cutoff === undefined ? source : `${source} ${cutoff.time}`
   return path.join(recoveryFolder(environment), createHash('sha256').update(key).digest('hex').slice(0, 12))

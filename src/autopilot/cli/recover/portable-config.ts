@@ -21,7 +21,7 @@ const MAX_PLUGIN_BYTES = 2 ** 20
 const SOURCE = /^(\w+)_(?:command|env|file)$/
 const URL_LOGIN = /\/\/[^/\s"@:]*:[^/\s"]*@/g
 
-/** A file of the configuration, by its path relative to the config file. */
+/** A config file, service file or plugin, with its path relative to the config folder. */
 export interface ConfigFile {
   readonly path: string
   readonly text: string
@@ -31,15 +31,16 @@ export interface ConfigFile {
 
 export interface PortableConfig {
   readonly files: ConfigFile[]
-  /** The secrets and files that were left out. */
+  /** Descriptions of the secrets and files that were omitted. */
   readonly lacks: string[]
 }
 
 /**
- * Returns the config file with its services and plugins, for another machine. With secrets, each one that the config refers to is in
- * a file of its own. Without, inline secrets and comments are removed. The login to the cluster is never included.
+ * Returns the config file with its services and plugins, for use on another machine. With secrets, each referenced
+ * secret becomes a separate file. Without secrets, inline secrets and comments are removed. The cluster login is never
+ * included.
  * @param main the path to read the config file from, which differs from `settings.file` for an approved project
- * @throws errors of the file system, if the config file cannot be read
+ * @throws file system errors if the config file cannot be read
  */
 export async function portableConfig(
   settings: AutopilotSettings,
@@ -60,7 +61,7 @@ export async function portableConfig(
     if (name.startsWith('plugins.d')) addPlugin(config, source, name, withSecrets)
     if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
     const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
-    // A comment or an anchor can hold a secret, too.
+    // Without secrets, also strip YAML comments and anchors, because they can contain secrets too.
     const documents: Document[] = withSecrets
       ? [...parsed]
       : parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
@@ -95,9 +96,9 @@ function addPlugin({files, lacks}: PortableConfig, source: string, name: string,
 interface Field {
   readonly key: string
   readonly value: unknown
-  /** `notifications.0.token` */
+  /** The setting's dotted path, e.g. `notifications.0.token`. */
   readonly title: string
-  /** The `repository` that an `environment_file` belongs to. Otherwise empty. */
+  /** For an `environment_file` setting, the `repository` that it belongs to. Empty for other settings. */
   readonly repository: string
   /** True inside the `options` of a plugin or the `headers` of a request, whose keys the user chooses. */
   readonly isFreeForm: boolean
@@ -107,7 +108,7 @@ interface Field {
   remove(): void
 }
 
-/** Returns the settings whose values are scalars or lists of scalars. */
+/** Returns the settings of a YAML document whose values are scalars or lists of scalars. */
 function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
   const fields: Field[] = []
   visit(document, {

@@ -10,7 +10,10 @@ import {programEnvironment} from '../../programs/environment.js'
 import {Programs} from '../../programs/program.js'
 import {resticPassword} from './restic-password.js'
 
-/** Opens a repository on its server, without a config file. Fails like `repositoryFolder`, and with `config-invalid`. */
+/**
+ * Opens a restic repository on its own server, without a config file. Fails like `repositoryFolder`, and with
+ * `config-invalid` if the password is missing.
+ */
 export function pruneContext(
   {runtime, signal}: BaseCommand,
   environment: AppEnvironment,

@@ -25,7 +25,7 @@ import type {KitContent} from './kit-file.js'
 import {resticPassword} from './restic-password.js'
 import {destinationConfig} from './working-config.js'
 
-/** What `openRecovery` needs from its command. */
+/** The flags and callbacks that a command passes to `openRecovery`. */
 export interface RecoveryHost {
   readonly environment: AppEnvironment
   readonly signal: AbortSignal
@@ -35,18 +35,21 @@ export interface RecoveryHost {
   readonly context?: string | undefined
   /** The values of `--before`, `--fingerprint` and `--trust`. */
   readonly cutoff?: Cutoff | undefined
-  /** Opens an autopilot for reading: `(settings) => this.openWith(settings, 'read')`. */
+  /** Opens an autopilot with the given settings, for reading only. */
   open(settings: AutopilotSettings): Promise<Autopilot>
-  /** Asks whether to use a bundle that cannot be verified. `--yes` must not answer this. Absent: such a bundle is refused. */
+  /**
+   * Asks whether to use a recovery bundle that cannot be verified. `--yes` must not answer this prompt. If absent, such
+   * a bundle is refused.
+   */
   readonly trust?: ((question: string) => Promise<boolean>) | undefined
 }
 
 export interface StoredBundle {
-  /** ms since 1970 */
+  /** When the recovery bundle was created, in ms since 1970. */
   readonly time: number
   readonly index: BundleIndex
   readonly exportFiles: ReadonlyMap<string, string>
-  /** Says if a newer bundle could not be used. */
+  /** Describes newer recovery bundles that were skipped as unusable. */
   readonly skipped: readonly string[]
 }
 
@@ -55,7 +58,8 @@ export function loadConfig({environment, signal}: RecoveryHost, file: string | u
 }
 
 /**
- * Returns what `--from` and the variables of restic say about a folder or a repository. Fails with `not-found` if it is neither.
+ * Returns the address and login of the folder or repository in `--from`, using restic's environment variables. Fails
+ * with `not-found` if the value is neither.
  * @param existing the config on this machine, for the hint
  */
 export async function accessFrom(
@@ -87,15 +91,15 @@ export async function accessFrom(
   })
 }
 
-/** True if a folder holds a repository whose password is not stored next to it. */
+/** True if a folder holds a restic repository whose password is not stored next to it. */
 function needsPassword(folder: string): boolean {
   const {backend, repository = path.join(folder, 'restic')} = destinationConfig({folder}).keys
   return backend === 'restic' && !fs.existsSync(passwordFile(repository))
 }
 
 /**
- * Reads the newest intact bundle of a destination, and prefers signed ones. The config in a bundle contains commands, so an unsigned
- * one is used only if the destination is encrypted or the user agrees.
+ * Reads a destination's newest intact recovery bundle, preferring signed ones. A bundle's config can contain commands,
+ * so an unsigned bundle is used only if the destination is encrypted or the user agrees.
  */
 export function readBundle(
   host: RecoveryHost,
@@ -153,7 +157,7 @@ function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
   }
 
   return failure('not-found', `no recovery bundle found in ${address}`, {
-    hint: 'Check the address, and that its disk is mounted. A destination receives its bundle with the first backup',
+    hint: 'Check the address, and that its disk is mounted. A destination receives its recovery bundle with the first backup',
   })
 }
 
@@ -162,15 +166,15 @@ async function requireNoSigns({trust}: RecoveryHost, address: string, signs: str
   const problem = `${address} may have forged backups: ${signs.join('; ')}`
   if (await trust?.(`${problem}. After a break-in, use --before instead. Use the newest backups anyway?`)) return ok()
   return fail('refused', problem, {
-    hint: "After a break-in, add --before WHEN with a time before it. Otherwise check this machine's clock, and run the command in a terminal to confirm",
+    hint: "After a break-in, add --before WHEN with a time before the break-in. Otherwise check this machine's clock, and run the command in a terminal to confirm",
     details: {signs},
   })
 }
 
 async function requireTrust({trust}: RecoveryHost, address: string): Promise<Result<void, Failure>> {
   const problem = `cannot verify the signature of the recovery bundle in ${address}`
-  const risk = 'Anyone who could write there may have added commands to its config'
-  if (await trust?.(`homelab ${problem}. ${risk}. Use it anyway?`)) return ok()
+  const risk = 'Anyone with write access to the destination may have added commands to the config in the bundle'
+  if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
   return fail('refused', problem, {
     hint: `${risk}. Use --kit FILE, and check its signing_key for typing errors. Without a kit, run the command in a terminal to confirm`,
   })

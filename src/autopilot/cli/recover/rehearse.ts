@@ -7,7 +7,10 @@ import {bundleTargets, PRIMARY, storesFiles} from '../../settings/target.js'
 import {openRecovery} from './open.js'
 import type {RecoveryHost} from './read-bundle.js'
 
-/** Plans a recovery from the first copy destination that has a bundle. The primary destination is used only if there are no copies. */
+/**
+ * Plans a recovery from the first copy destination that has a bundle. The primary destination is used only if there are
+ * no copies. Fails with `not-found` if no destination holds a recovery bundle, or like `openRecovery`.
+ */
 export async function rehearseRecovery(
   host: RecoveryHost,
   autopilot: Autopilot,

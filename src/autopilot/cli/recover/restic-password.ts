@@ -5,7 +5,10 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import {secretOf} from '../../file/reading.js'
 
-/** Returns the password that the environment variables of restic name; undefined if none of them is set. */
+/**
+ * Returns the password from restic's environment variables; undefined if none is set. Fails with `config-invalid` if
+ * the password file or command cannot be used.
+ */
 export async function resticPassword(
   {cwd, env, home, uid}: AppEnvironment,
   signal: AbortSignal,

@@ -9,19 +9,19 @@ import type {PlannedService, RecoveryPlan} from '../../recover/types.js'
 import {PRIMARY} from '../../settings/target.js'
 
 const HEADINGS: Readonly<Record<ServiceReport['status'], string>> = {
-  healthy: 'Back and healthy',
-  unchecked: 'Back, but not checked',
+  healthy: 'Recovered and healthy',
+  unchecked: 'Recovered, but not checked',
   unhealthy: 'Restored, but not working',
-  failed: 'Not back',
+  failed: 'Not recovered',
   open: 'Not finished',
 }
 
-/** True if a plan has no problem, and can bring back every selected service. */
+/** True if a recovery plan has no problems and can restore every selected service. */
 export function isComplete({problems, services}: RecoveryPlan): boolean {
   return problems.length === 0 && services.every(({action}) => action !== 'blocked')
 }
 
-/** Returns the JSON output of a plan. */
+/** Returns the JSON output for a recovery plan. */
 export function planDocument(plan: RecoveryPlan): object {
   const {bundle, manual, mapping, problems, warnings} = plan
   const services = plan.services.map(({action, backup, guest, kind, name, reason}) => ({
@@ -46,12 +46,12 @@ export function planText({bundle, manual, mapping, problems, services, warnings}
   return [
     `Recovery bundle from ${asTime(bundle.time)}, in ${bundle.destination}`,
     ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
-    ...section('Guests that exist and are left as they are', kept),
+    ...section('Existing guests that will not be changed', kept),
     ...section('Cannot be restored', services.flatMap(({reason}) => reason ?? []).map(noteLine)),
     ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
     ...section('Problems', problems.map(noteLine)),
     ...section('Warnings', warnings.map(noteLine)),
-    ...section('Manual steps afterwards', manual.map(noteLine)),
+    ...section('Manual steps after the recovery', manual.map(noteLine)),
   ].join('\n')
 }
 
@@ -59,7 +59,7 @@ export function reportText({manual, mapping, ok, services, steps, warnings}: Rec
   const back = services.filter(({status}) => status === 'healthy' || status === 'unchecked')
   const next = ok ? '' : ' The recovery is incomplete: fix the causes below, then run the same command again.'
   return [
-    `Services that are back: ${back.length} of ${services.length}.${next}`,
+    `Services recovered: ${back.length} of ${services.length}.${next}`,
     ...Object.entries(HEADINGS).flatMap(([status, heading]) =>
       section(heading, services.filter((service) => service.status === status).map(serviceLine)),
     ),
@@ -83,8 +83,8 @@ function plannedLine({backup, guest, isLate, kind, name, restoreRun}: PlannedSer
       ? 'its backup is chosen once the backup storages are added'
       : `backup from ${asTime(new Date(backup.time).toISOString())} in ${backup.place ?? PRIMARY}, ${formatSize(backup.sizeBytes)}`,
     guest && `VMID ${guest.vmid} on ${guest.node}`,
-    kind === 'system' && 'to a folder only',
-    isLate && 'after the guests have started',
+    kind === 'system' && 'restored to a folder only',
+    isLate && 'restored after the guests have started',
     restoreRun && 'continues an earlier recovery',
   ]
   return `${name}: ${details.filter(Boolean).join(', ')}`

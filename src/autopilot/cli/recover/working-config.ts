@@ -12,17 +12,20 @@ import type {KitContent} from './kit-file.js'
 import {sshKeyName} from './kit-ssh.js'
 import {SECRETS, YAML_STYLE, type ConfigFile} from './portable-config.js'
 
-/** The keys of a destination in the config file, and the secret files that they name. */
+/** A destination's settings for the config file, and the secret files that they refer to. */
 export interface DestinationConfig {
   readonly keys: Readonly<Record<string, string>>
   readonly files: readonly ConfigFile[]
-  /** True if nobody can write to the destination without a password that is not stored there. */
+  /** True if writing to the destination requires a password that is not stored at the destination. */
   readonly isEncrypted: boolean
 }
 
 const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
 
-/** Converts the address and login in a kit to settings. The format of a folder is recognized by its contents. */
+/**
+ * Converts a recovery kit's address and login to destination settings. A folder's backup format is detected from its
+ * contents.
+ */
 export function destinationConfig(kit: KitContent): DestinationConfig {
   const {files, folder, variables} = kit
   const isRepository =
@@ -52,8 +55,8 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
 }
 
 /**
- * Adapts the saved config to this machine.
- * @param surviving the destination that was opened, with its position among all destinations, of which the primary one is 0
+ * Adapts the recovered config to this machine.
+ * @param surviving the destination that was opened, and its index among all destinations (0 is the primary)
  */
 export function adaptConfig(
   saved: readonly ConfigFile[],
@@ -89,9 +92,9 @@ function setAddress(document: Document, position: number, keys: DestinationConfi
 }
 
 /**
- * Writes private files below a folder, each one atomically. Fails with `refused`.
- * @param mode `keep` leaves existing files alone
- * @returns the existing files with other contents that were kept
+ * Writes private files into a folder, each one atomically. Fails with `refused` if a file cannot be written.
+ * @param mode `keep` does not overwrite existing files
+ * @returns the existing files with different content that were kept
  */
 export function writeFiles(
   folder: string,
@@ -113,15 +116,16 @@ export function writeFiles(
     fs.renameSync(temporary, file)
     return []
   }
-  // The config file comes last, so that it never refers to a file that an interrupt has left out.
+  // Write the config file last, so that after an interruption it never refers to a missing file.
   const ordered = files.toSorted((a, b) => Number(a.path === AUTOPILOT_FILE) - Number(b.path === AUTOPILOT_FILE))
   const latest = new Map(ordered.map((file) => [file.path, file]))
   return attempt(folder, () => [...latest.values()].flatMap((file) => write(file)))
 }
 
 /**
- * Adds the SSH key and settings of an SFTP repository to ~/.ssh, where the `ssh` of restic reads them. Replaces nothing.
- * @returns a function that removes the additions again
+ * Adds an SFTP repository's SSH key and settings to ~/.ssh, where restic's `ssh` reads them. Overwrites nothing. Fails
+ * with `refused` if ~/.ssh cannot be written.
+ * @returns a function that removes the additions
  */
 export function installSsh(
   {destination = 'backup', ssh}: KitContent,
@@ -153,10 +157,11 @@ export function installSsh(
   return attempt(folder, install).map(() => () => attempt(folder, remove))
 }
 
+/** Runs a function that writes to a folder. Fails with `refused` if the function throws. */
 export function attempt<T>(folder: string, work: () => T): Result<T, Failure> {
   return Result.fromThrowable(work, (error) =>
     failure('refused', `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`, {
-      hint: 'Check its permissions and free space',
+      hint: 'Check the permissions and free space of the folder',
     }),
   )()
 }

@@ -4,20 +4,26 @@ import {dictionary} from '../../../domain/dictionary.js'
 
 /** A parsed command line. */
 export interface TypedCommand {
-  /** `autopilot:backup:run` */
+  /** The oclif command ID, e.g. `autopilot:backup:run`. */
   readonly id: string
   readonly definitions: Interfaces.FlagInput
   readonly flags: Readonly<Record<string, unknown>>
-  /** The parser's tokens. They include the answers to prompts for missing arguments. */
+  /** The parser's tokens, including the answers to prompts for missing arguments. */
   readonly tokens: readonly {readonly type: string; readonly input: string; readonly flag?: string}[]
   /** The fields of `--json a,b`, which the parser does not see. */
   readonly jsonFields: readonly string[] | undefined
 }
 
-/** Flags that select the config file and the cluster on this machine. The container has only one of each. */
+/**
+ * Flags that select the config file and cluster on this machine. They are not forwarded, because the container has only
+ * one of each.
+ */
 const SELECTORS = new Set(['context', 'file', 'local', 'no-project'])
 
-/** Commands that work on the config file or the deployment itself, or that must work when the container is lost. */
+/**
+ * Commands that are never forwarded to the container: they change the config file or the deployment, or must work when
+ * the container is lost.
+ */
 const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:alert': () => true,
   'autopilot:add:check': () => true,
@@ -29,7 +35,8 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:init': () => true,
   'autopilot:recover': () => true,
   'autopilot:schema': () => true,
-  // The deployed token may not migrate guests or reboot nodes, and the container cannot upgrade its own node.
+  // Node upgrades run locally: the deployed token cannot migrate guests or reboot nodes, and the container cannot
+  // upgrade its own node.
   'autopilot:upgrade-nodes': () => true,
   'autopilot:validate': (flags) => flags['online'] !== true,
 })
@@ -59,7 +66,7 @@ export function localPathFlag({definitions, flags, id}: TypedCommand): string | 
   return usesCurrentFolder ? '--path' : undefined
 }
 
-/** Returns the arguments that repeat a command in the container. */
+/** Returns the arguments for running the same command in the deployed container. */
 export function remoteWords({definitions, flags, id, jsonFields, tokens}: TypedCommand): string[] {
   const options = tokens.flatMap(({flag, input}) => {
     if (flag === undefined || SELECTORS.has(flag)) return []
@@ -72,7 +79,7 @@ export function remoteWords({definitions, flags, id, jsonFields, tokens}: TypedC
   return [...id.split(':'), ...(needsSeparator ? [...options, '--', ...args] : [...args, ...options])]
 }
 
-/** Returns the variables that set flags or affect the terminal output, as `NAME=VALUE`. */
+/** Returns the environment variables to forward as `NAME=VALUE`: those that set flags or affect terminal output. */
 export function remoteVariables(
   {definitions}: TypedCommand,
   env: Readonly<Record<string, string | undefined>>,

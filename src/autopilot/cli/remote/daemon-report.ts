@@ -33,5 +33,5 @@ async function unrecordedDeployment(autopilot: Autopilot): Promise<string | unde
     ({name, status, tags}) => tags.includes(TAG) && status === 'running' && name !== os.hostname(),
   )
   if (found === undefined) return undefined
-  return `an autopilot runs in ${guestLabel(found)}, but this is the status of this machine. If it uses this config file, connect them: homelab autopilot deploy ${shellWord(found.name ?? '')}`
+  return `an autopilot runs in ${guestLabel(found)}, but this status is for this machine. If that container uses this config file, forward commands to it by running: homelab autopilot deploy ${shellWord(found.name ?? '')}`
 }

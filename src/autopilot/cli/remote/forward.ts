@@ -21,13 +21,16 @@ import type {DeploymentRecord} from './records.js'
 const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])
 
 /**
- * Without a terminal, SSH delivers no signals. This script reads the name of a signal from stdin instead. The end of the input
- * means that ssh was killed, usually by Ctrl-C.
+ * Wrapper script that forwards signals, which SSH does not deliver without a terminal. It reads a signal name from
+ * stdin. End of input means that ssh was killed, usually by Ctrl-C.
  */
 const WITH_SIGNALS = `exec 3<&0
 { read -r name <&3; kill -s "\${name:-INT}" $$; } >/dev/null 2>&1 &
 exec "$@" </dev/null 3<&-`
-/** A terminal would mix stdout with prompts and progress. The file can hold a recovery kit, so it is private and not on a disk. */
+/**
+ * Wrapper script that redirects stdout to a file, because a remote terminal would mix stdout with prompts and progress.
+ * The file is private and in memory, because it can hold a recovery kit.
+ */
 const TO_FILE = `trap 'rm -f "$0"' HUP; trap : INT; (umask 077; : >"$0") && "$@" >"$0"`
 const FROM_FILE = 'cat "$0" && rm "$0"'
 
@@ -35,7 +38,7 @@ export interface Forwarding {
   readonly command: BaseCommand
   readonly typed: TypedCommand
   readonly record: DeploymentRecord
-  /** The flag `--file FILE` for suggested commands, or an empty text. */
+  /** ` --file FILE` for suggested commands, or an empty string. */
   readonly fileWords: string
   connect(): Promise<Result<{readonly pve: Pve; readonly ssh: SshSettings | undefined}, Failure>>
 }
@@ -55,12 +58,14 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
     )
   }
 
-  // The recovery kit contains passwords.
+  // Make a redirected output file private, because the recovery kit contains passwords.
   if (typed.id === 'autopilot:recovery-kit') (await import('../recover/kit.js')).protectOutput()
   const ended = await findContainer(forwarding).andThen((place) => run(forwarding, place))
   if (ended.isOk()) return ended
   if (command.signal.aborted)
-    return fail('interrupted', 'interrupted', {hint: `To see what has finished: homelab autopilot runs${fileWords}`})
+    return fail('interrupted', 'interrupted', {
+      hint: `To see which steps have finished: homelab autopilot runs${fileWords}`,
+    })
   const {hint, message} = ended.error
   const fallback = 'If the container is lost, add --local to run the command on this machine'
   return err({
@@ -86,7 +91,7 @@ function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding):
   const flag = localPathFlag(typed)
   if (flag === undefined) return ok(undefined)
   const there = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteWords(typed)])}`
-  // Only the container has the state that a current kit describes, so --local would be the wrong advice.
+  // Do not suggest --local for a recovery kit, because only the container has the current state for the kit.
   const kit = typed.id === 'autopilot:recovery-kit' && remoteWords(typed).filter((word) => !word.startsWith('--to='))
   const hint = kit
     ? `Redirect the output instead: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
@@ -102,8 +107,8 @@ function findContainer({command, connect, fileWords, record, typed}: Forwarding)
     const {pve, ssh} = yield* await connect()
     const container = yield* deployedContainer(pve, record.name)
     if (container === undefined) {
-      return fail('not-found', 'it does not exist', {
-        hint: `To create it again: homelab autopilot deploy${fileWords}. To forget it: homelab autopilot deploy --remove${fileWords}`,
+      return fail('not-found', 'the container does not exist', {
+        hint: `To recreate the container: homelab autopilot deploy${fileWords}. To remove the deployment: homelab autopilot deploy --remove${fileWords}`,
       })
     }
 
@@ -149,7 +154,7 @@ function run(
   }
 
   const running = start(['/bin/sh', '-c', WITH_SIGNALS, 'sh', ...program], {stdin: signals()})
-  // After a signal, the command in the container cleans up and prints how to continue.
+  // After a signal, wait for the remote command, which cleans up and prints how to continue.
   interruption.lastWork = async () => void (await running)
   return running
 }

@@ -8,19 +8,21 @@ import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 
-/** Where the autopilot of a config file on this machine runs. */
+/** Records the container that a config file on this machine is deployed to. */
 export interface DeploymentRecord {
   /** Absolute path of the config file. */
   readonly file: string
-  /** Name of the container. Its VMID and node are looked up, because it can be restored or migrated. */
+  /**
+   * Name of the container. Its VMID and node are looked up on each use, because a restore or migration can change them.
+   */
   readonly name: string
-  /** The context of the cluster. Absent if the config file or the environment has the login. */
+  /** The cluster's context name. Absent if the login comes from the config file or the environment. */
   readonly context?: string
-  /** `digestOf` the config file as it was deployed. */
+  /** Checksum (`digestOf`) of the config file at the time of the deployment. */
   readonly digest: string
 }
 
-/** Returns what identifies the deployment of a config file to the container `name`. */
+/** Returns the fields that identify the deployment of a config file to the container `name`. */
 export function identityOf(
   {file, login}: Pick<AutopilotSettings, 'file' | 'login'>,
   context: string,
@@ -35,7 +37,10 @@ export function deploymentOf(environment: AppEnvironment, file: string): Result<
   return readRecords(environment).map((records) => records.find((record) => isSameFile(record.file, file)))
 }
 
-/** Records a deployment. A config file has only one, but another file may have been deployed to the same container before. */
+/**
+ * Records a deployment, and replaces any earlier one of the same config file. Fails with `config-invalid` if the
+ * records cannot be read.
+ */
 export function recordDeployment(environment: AppEnvironment, record: DeploymentRecord): Result<void, Failure> {
   return changeRecords(environment, (records) => [
     ...records.filter(({file}) => !isSameFile(file, record.file)),
@@ -43,7 +48,10 @@ export function recordDeployment(environment: AppEnvironment, record: Deployment
   ])
 }
 
-/** Forgets a container, so that the commands for its config files run on this machine again. */
+/**
+ * Deletes a container's deployment records, so that commands run on this machine again. Fails with `config-invalid` if
+ * the records cannot be read.
+ */
 export function forgetDeployment(
   environment: AppEnvironment,
   {context, file, name}: Omit<DeploymentRecord, 'digest'>,
@@ -72,11 +80,11 @@ function readRecords(environment: AppEnvironment): Result<readonly DeploymentRec
     if (records.every((record) => typeof record.file === 'string' && typeof record.name === 'string'))
       return ok(records)
   } catch {
-    // An unreadable file gets the same message as one with invalid records.
+    // An unreadable records file is reported with the same error as one with invalid records.
   }
 
   return fail('config-invalid', `cannot read the list of deployed autopilots in ${file}`, {
-    hint: 'Delete that file, and run: homelab autopilot deploy. To run a command on this machine, add --local',
+    hint: 'Delete the deployment list, and run: homelab autopilot deploy. To run a command on this machine, add --local',
   })
 }
 

@@ -13,8 +13,8 @@ const POLL_MS = 5000
 const UNREADABLE = 'unreadable'
 
 /**
- * Renews the pause, and prints the runs that hold a lock in a living process (see `isAlive`). It reads the database itself,
- * because the container may have an older version of homelab.
+ * Shell script that renews the pause on new jobs, and prints the runs whose lock is held by a live process (see
+ * `isAlive`). It queries SQLite directly, because the container may have an older version of homelab.
  */
 const PAUSE_AND_LIST = `cd ${FOLDER} 2>/dev/null && [ -f autopilot.db ] || exit 0
 touch ${PAUSE_FILE}
@@ -25,8 +25,8 @@ echo "$locks" | while read -r pid started boot run; do
 done`
 
 /**
- * Keeps a deployed autopilot from starting jobs, and waits until its running jobs have ended. Call `resumeJobs` afterwards, also
- * after a failure. Fails with `timeout` at the deadline of the options, or with `interrupted`.
+ * Stops a deployed autopilot from starting jobs, and waits for its running jobs to end. Always call `resumeJobs`
+ * afterwards. Fails with `timeout` at the deadline in `options`, or with `interrupted`.
  */
 export function waitForJobs(
   inside: DeployedContainer,
@@ -38,7 +38,7 @@ export function waitForJobs(
   const check = async (): Promise<Result<void, Failure> | undefined> => {
     const listed = await inside.run('list the running jobs', PAUSE_AND_LIST)
     if (listed.isErr()) return err(listed.error)
-    // A damaged database must not block the deployment that may repair it.
+    // A damaged state database must not block the deployment, which may repair it.
     if (listed.value === UNREADABLE)
       onWarning?.(`cannot read the state database in ${guestLabel(container)}, so a running job may be interrupted`)
     if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)

@@ -10,13 +10,13 @@ import {SigningKey} from '../../destinations/signing.js'
 import type {DeployedContainer} from '../deploy/container.js'
 import {FOLDER} from '../deploy/files.js'
 
-/** 32 bytes as base64url. */
+/** Matches a backup signing key: 32 bytes in base64url. */
 const KEY = /^[\w-]{43}$/
 
 /**
- * Gives this machine the signing key of a container. If the container has none, makes sure that this machine has one to deploy.
- * If the keys differ, the container's key wins, because it has signed the backups; the other key is kept in a file.
- * Fails with `config-invalid` if a key file is damaged.
+ * Copies a container's signing key to this machine. If the container has none, makes sure that this machine has one to
+ * deploy. If the keys differ, the container's key wins because it signed the backups, and the local key is saved to a
+ * file. Fails with `config-invalid` if a key file is damaged.
  */
 export function shareSigningKey(
   inside: DeployedContainer,
@@ -51,6 +51,6 @@ export function shareSigningKey(
 
 function damaged(file: string): Result<void, Failure> {
   return fail('config-invalid', `${file} is not a backup signing key`, {
-    hint: 'Replace it with backup-key from your recovery kit, or delete it',
+    hint: 'Replace the file with the signing key from your recovery kit, or delete the file',
   })
 }

@@ -13,10 +13,10 @@ import {contentPolicy, loginAttemptOf, requestedPage, showLogin, type LoginAttem
 import {hashOf, hasScope, isSame, ROUTE_SCOPES, type Token} from './scopes.js'
 import {keepInSession, Sessions} from './sessions.js'
 
-/** The sender of a request that the guard has accepted. */
+/** The authenticated client of a dashboard request. */
 export interface Visitor {
   readonly token: Token
-  /** The value that forms must send; undefined if the visitor cannot change anything. */
+  /** The CSRF token that forms must send; undefined if the visitor has read-only access. */
   readonly formKey: string | undefined
   /** False once the token is revoked or the session has ended. */
   isValid(): boolean
@@ -53,7 +53,7 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
     const origin = c.req.header('Origin')
     const isForeign = origin !== undefined && parsed(origin)?.host !== host
     const isChange = !READING.has(c.req.method)
-    // Browsers say it themselves when another website has made them send something.
+    // Browsers set `Sec-Fetch-Site` when another website has triggered the request.
     const site = c.req.header('Sec-Fetch-Site') ?? 'same-origin'
     if (isForeign || (isChange && ((origin === undefined && bearerOf(c) === undefined) || site !== 'same-origin')))
       return refuse(c, failure('permission', 'requests from other websites are refused'))
@@ -93,7 +93,7 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
     const refusal = scopeRefusal(c, token)
     if (refusal !== undefined) return refuse(c, refusal)
     if (isChange && isReadOnly)
-      return refuse(c, failure('permission', 'this dashboard only shows: it was started with --read-only'))
+      return refuse(c, failure('permission', 'this dashboard is read-only: the daemon was started with --read-only'))
     const formKey = createHmac('sha256', credentials.signingKey()).update(`form ${token.hash}`).digest('base64url')
     if (isChange && bearer === undefined && !isSame((await formOf(c))['key'] ?? '', formKey))
       return refuse(c, failure('permission', 'this form is out of date; go back and load the page again'))
@@ -127,21 +127,24 @@ function askForToken(c: Context, failedAttempt: LoginAttempt | undefined): Respo
 
 function scopeRefusal(c: Context, token: Token): Failure | undefined {
   const routes = matchedRoutes(c).filter(({method}) => method !== 'ALL')
-  // A request without a route gets an error page.
+  // A request for an unknown route needs the `view` scope, and then gets an error page.
   const scopes =
     routes.length === 0 ? ['view' as const] : routes.map(({method, path}) => ROUTE_SCOPES[`${method} ${path}`])
   for (const scope of scopes) {
-    if (scope === undefined) return failure('permission', 'no scope allows this request')
+    if (scope === undefined) return failure('permission', 'no token scope allows this request')
     if (hasScope(token, scope)) continue
     return failure('permission', `this request needs the scope "${scope}", but the token has "${token.scope}"`, {
-      hint: `To get such a token: homelab autopilot token create NAME --scope ${scope}`,
+      hint: `To create a token with that scope: homelab autopilot token create NAME --scope ${scope}`,
     })
   }
 
   return undefined
 }
 
-/** Event streams and downloads can outlast a revocation or a logout by hours. */
+/**
+ * Closes a connection once its token is revoked or its session ends, because event streams and downloads can run for
+ * hours.
+ */
 function disconnectWhenInvalid(c: Context, visitor: Visitor): void {
   const outgoing = (c.env as Partial<HttpBindings> | undefined)?.outgoing
   if (outgoing === undefined) return
@@ -165,6 +168,6 @@ function isWildcard(address: string | undefined): boolean {
 
 function unknownHost(name: string): Failure {
   return failure('permission', `unknown host name "${name}"`, {
-    hint: `If this is a name of this server, allow it: homelab autopilot serve --host ${name}`,
+    hint: `If the host name belongs to this server, allow it: homelab autopilot serve --host ${name}`,
   })
 }

@@ -9,7 +9,7 @@ const CODE = /^(\d{1,12})-([\w-]{12})[\w-]{43}$/
 export interface LoginLink {
   /** Logs in one browser, once. A GET request does not use the link up: it returns a page that posts the code to `/login`. */
   readonly loginUrl: string
-  /** ISO 8601. */
+  /** When the login link expires, in ISO 8601. */
   readonly expiresAt: string
 }
 

@@ -5,7 +5,10 @@ const MAX_HEAD_BYTES = 16 * 1024
 const REQUEST_LINE = /^(GET|HEAD|POST) (\/[!-~]*) HTTP\/1\.[01]\r\n/
 const PUSH_PATH = /^\/push\/[\w-]+(?:\/fail)?(?=\?|$)/
 const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
-/** A redirect would hide from an API client that it sends its token unencrypted, and would send a proxy into a loop. */
+/**
+ * Matches requests that get an error instead of a redirect to HTTPS. A redirect would hide from an API client that it
+ * sent its token unencrypted, and would send a proxy into a loop.
+ */
 const NO_REDIRECT = /\r\n(?:Authorization|Forwarded|X-Forwarded-\w+):/i
 const USE_TLS = 'this port uses TLS: use https://, or start homelab autopilot with --no-tls behind a reverse proxy\n'
 
@@ -21,7 +24,7 @@ export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, '
     received += bytes.toString('latin1')
     const end = received.indexOf('\r\n\r\n')
     if (end === -1 && received.length < MAX_HEAD_BYTES) return
-    // The body is discarded.
+    // Discard the request body, because only the headers matter.
     socket.off('data', onData).resume()
     responseTo(received.slice(0, end + 2), app).then(
       (response) => socket.end(response),

@@ -3,20 +3,20 @@ import {pushServices} from '../../checks/push.js'
 import {Reports} from '../../checks/reports.js'
 import {isSame, type Credentials} from './scopes.js'
 
-/** Addresses at which scripts report. Each contains a secret that is good for nothing else. */
+/** The URLs that scripts call to report to a push check. The secret in each URL grants no other access. */
 export class PushAddresses {
   constructor(
     private readonly autopilot: Autopilot,
     private readonly credentials: Credentials,
   ) {}
 
-  /** Returns the path for the reports of a service; undefined if it has no check of `type: push`. */
+  /** Returns the URL path of a service's push check; undefined if the service has no check of `type: push`. */
   pathOf(service: string): string | undefined {
     const hasCheck = pushServices(this.autopilot.settings).includes(service)
     return hasCheck ? `/push/${this.credentials.pushSecret(service)}` : undefined
   }
 
-  /** Records a report. Returns false if the secret is wrong. */
+  /** Records a report for a push check. Returns false if the secret is wrong. */
   report(secret: string, isGood: boolean): boolean {
     const service = pushServices(this.autopilot.settings).find((name) =>
       isSame(secret, this.credentials.pushSecret(name)),

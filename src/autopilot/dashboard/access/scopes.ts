@@ -2,27 +2,30 @@ import {createHash, timingSafeEqual} from 'node:crypto'
 
 import {dictionary} from '../../../domain/dictionary.js'
 
-/** Each scope includes the ones before it. */
+/** Token scopes, from least to most access. Each scope includes the ones before it. */
 export const SCOPES = ['metrics', 'view', 'act'] as const
 export type Scope = (typeof SCOPES)[number]
 
 /** A token that the daemon accepts. */
 export interface Token {
   readonly scope: Scope
-  /** `hashOf` its secret. */
+  /** Hash of the token's secret, from `hashOf`. */
   readonly hash: string
 }
 
 /** The secrets of a daemon. Every call returns the current state, so that a revocation needs no restart. */
 export interface Credentials {
   tokens(): readonly Token[]
-  /** Signs sessions and plans. */
+  /** Returns the key that signs browser sessions, login links and action plans. */
   signingKey(): string
   /** The secret in the push URL of a service. */
   pushSecret(service: string): string
   /** IDs of the sessions that have logged out. */
   endedSessions(): readonly string[]
-  /** @param expiresAt when the session would have expired, in milliseconds since the epoch */
+  /**
+   * Records a logout.
+   * @param expiresAt when the session would have expired, in milliseconds since the epoch
+   */
   endSession(id: string, expiresAt: number): void
 }
 
@@ -50,7 +53,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /services/:name': 'view',
   'GET /storage': 'view',
 
-  // Planning an action inspects the folders and guests that the request names.
+  // Even viewing an action's plan needs `act`, because planning inspects the folders and guests named in the request.
   'GET /services/:name/do/:action': 'act',
   'GET /services/:name/download': 'act',
   'GET /services/:name/files': 'act',

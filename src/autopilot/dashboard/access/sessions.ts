@@ -31,7 +31,7 @@ export class Sessions {
     return path
   }
 
-  /** Returns the token that the session of a request logged in with; undefined if either is no longer valid. */
+  /** Returns the token behind a request's browser session; undefined if the session or the token is no longer valid. */
   tokenOf(c: Context): Token | undefined {
     const [path, cookie = ''] = [sessionPathOf(c), getCookie(c, COOKIE)]
     const expiry = Number(/^\d{1,12}/.exec(cookie)?.[0] ?? 0)
@@ -53,12 +53,12 @@ export class Sessions {
   }
 }
 
-/** Returns a URL path as the routes know it. */
+/** Strips the session prefix `/s/ID` from a URL path. */
 export function withoutSession(path: string): string {
   return path.replace(SESSION_PATH, '') || '/'
 }
 
-/** Moves the links and the redirect of a response below the session path, so that pages and routes need not know about it. */
+/** Prefixes a response's links and redirect with the session path, so that pages and routes need not know about it. */
 export async function keepInSession(c: Context): Promise<void> {
   const path = sessionPathOf(c)
   const location = c.res.headers.get('Location')

@@ -33,7 +33,7 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
     const next = name === undefined ? 'backup run' : `backup copy --to ${name}`
     const text = [
       `adopted ${name ?? 'the primary destination'}, which has ${counted(replicas, 'backup')}`,
-      `To store the current data there: homelab autopilot ${next}${this.fileWords}`,
+      `To store the current data at this destination: homelab autopilot ${next}${this.fileWords}`,
     ].join('\n')
     return this.present({destination: name ?? PRIMARY, backups: replicas}, {text})
   }

@@ -27,15 +27,15 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
   }
   static override flags = {path: textFlag('List only this file or folder.', 'PATH'), ...listFlags, ...backupFlags}
 
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupFiles)
     const [service] = await this.storedServices([args.service])
     const autopilot = await this.open()
     if (!autopilot.drivers.source(service!).capabilities.hasFiles)
-      this.fail('usage', `backups of ${args.service} contain disks`, {
-        hint: `Restore a copy to look into it: homelab autopilot backup restore ${args.service}`,
+      this.fail('usage', `backups of ${args.service} contain disk images, so their files cannot be listed`, {
+        hint: `To see the files, restore the VM under a new name: homelab autopilot backup restore ${args.service}`,
       })
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)

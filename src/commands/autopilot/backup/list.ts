@@ -11,14 +11,14 @@ import {copyTargets, primaryTarget, type Target} from '../../../autopilot/settin
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
   static override description =
-    'The HELD BY column names the findings that exempt a backup from retention. A backup that is held as the baseline is kept for a while because files have started to disappear.'
+    'The HELD BY column names the findings that exempt a backup from retention. The value "baseline" means that files have started to disappear, so this earlier backup is kept for comparison.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs
   static override strict = false
   static override flags = listFlags
 
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'this command continues, but is not recorded'
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotBackupList)
@@ -33,16 +33,19 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const copies = copyTargets(settings, services)
     const batch = new ScanBatch(autopilot, [...primaries, ...copies])
     const backups: Backup[] = []
-    // The primary destination comes first, because a copy's destination is compared with it.
+    // Scan the primary destination first, because the copy destinations are compared with it.
     for (const targets of [primaries, copies]) {
       const list = (target: Target) => listBackups(autopilot, target, {batch, withOthers: targets === primaries})
       for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
-        if (!listed.ok) await this.warning(`${listed.target}: ${listed.error.message}; showing what was known before`)
+        if (!listed.ok)
+          await this.warning(
+            `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,
+          )
         backups.push(...(listed.ok ? listed.value : knownBackups(autopilot, targets[index]!)))
       }
     }
 
-    // A copy on another Proxmox storage is also among the other backups of its guest.
+    // Avoid duplicates: a copy on another Proxmox storage also appears among the guest's own backups.
     const isListedAsCopy = ({from, id}: Backup): boolean =>
       from !== undefined &&
       backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)

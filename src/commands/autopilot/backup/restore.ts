@@ -32,7 +32,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
     'If files were lost or changed and an earlier backup is held for that reason, the command asks which backup to restore. Without a terminal, or with --yes or --json, it restores the latest backup and prints a warning.',
     'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
-    'After a restore in place, the folders of the service equal the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
+    'After an in-place restore, the folders of the service match the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
     'With --path, only one file or folder is restored: to the current folder, to the folder that you pass to --to, or with --in-place to its original location. The service is not stopped.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
@@ -49,7 +49,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   }
   static override flags = {
     to: textFlag(
-      'Folder to restore files to. The folder to restore to must be new or empty, unless you select files with --path.',
+      'Folder to restore files to. The folder must be new or empty, unless you select files with --path.',
       'DIR',
     ),
     as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
@@ -64,7 +64,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     ...confirmFlags,
   }
 
-  protected override readonly unrecorded = 'nothing is recorded'
+  protected override readonly unrecorded = 'the restore continues, but is not recorded'
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupRestore)
@@ -81,7 +81,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   private checkFlags({autopilot, flags, service}: RestoreCommand, inPlace: boolean): void {
     const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
     if (flags.as !== undefined && !asNewGuest)
-      this.fail('usage', '--as cannot be used with files', {hint: 'Use --to DIR'})
+      this.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
     const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
     if (!isPossible)
       this.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
@@ -108,9 +108,9 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     let summary = ''
     const restoreFrom = (from: Backup): Async<object> =>
       safeTry(async function* () {
-        // The attempt with a damaged replica may have left incomplete files.
+        // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
         if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
-        // A copy may store hard links differently, so that the confirmed path is looked up again.
+        // Look up the confirmed path again in a copy, because the copy may store hard links differently.
         const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
         const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
         summary = text

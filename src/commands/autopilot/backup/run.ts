@@ -74,13 +74,13 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       if (clusterExport !== undefined && !this.signal.aborted) {
         onPhase('storing the recovery bundle')
         const exported = await storeExport(autopilot, clusterExport)
-        // The backups have already reported an outage.
+        // Do not report an unreachable host again: the backups have already reported it.
         if (exported.isErr() && !isAway(exported.error) && !isLostGuests(exported.error))
           this.note(`cannot store the recovery bundle: ${exported.error.message}`)
         for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
       }
 
-      // Warns if the next backups will not fit into their folder.
+      // Run the free-space check, which alerts if the next backups will not fit at their destination.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
       return withProblems(copied)
     })

@@ -37,7 +37,7 @@ export default class AutopilotRepositoryPrune extends BaseCommand {
   }
   static override flags = {
     'keep-within': durationFlag({
-      description: 'Keep everything that arrived within this time before the last arrival. Default: 30d.',
+      description: 'Keep all backups that arrived within this period before the newest one. Default: 30d.',
       helpGroup: 'Retention',
     }),
     'keep-daily': keepFlag('days', 0),

@@ -44,7 +44,7 @@ export default class AutopilotRepositoryQuarantine extends BaseCommand {
 
     const {movedTo, ...done} = this.unwrap(quarantine(folder, Date.parse(after)))
     const text = [
-      movedTo === undefined ? 'nothing to move' : `moved ${counted(done.late.length, 'file')} to ${movedTo}`,
+      movedTo === undefined ? 'no files to quarantine' : `moved ${counted(done.late.length, 'file')} to ${movedTo}`,
       'Start the REST server with a new login. Then, on a clean machine:',
       `homelab autopilot recover --kit FILE --before ${after} --fingerprint ${done.fingerprint}`,
     ].join('\n')

@@ -3,7 +3,7 @@ import {listFlags} from '../../../cli/flags.js'
 import {asTime} from '../../../cli/output/human.js'
 
 export default class AutopilotTokenList extends CredentialCommand {
-  static override summary = 'List the tokens of the dashboard and the secrets of push checks.'
+  static override summary = 'List the dashboard tokens and push check secrets.'
   static override description =
     'The daemon creates `dashboard-token` and `metrics-token` at its first start, and keeps each in a file. The list never shows a secret.'
   static override examples = ['<%= config.bin %> <%= command.id %>']

@@ -15,7 +15,7 @@ export default class AutopilotTokenRevoke extends CredentialCommand {
   ]
   static override args = {name: Args.string({description: 'Name of the token.', ignoreStdin: true, required: true})}
   static override flags = {
-    yes: {...confirmFlags.yes, description: 'Accepted for scripts. Revoking never asks for confirmation.'},
+    yes: {...confirmFlags.yes, description: 'Has no effect, because revoking a token never asks for confirmation.'},
   }
 
   async run(): Promise<object> {

@@ -14,7 +14,10 @@ interface Entry extends KeyOwner {
   readonly host: ReachedHost
 }
 
-/** The hosts that may accept the key of a deployed autopilot. The list is kept on this machine, where the container cannot change it. */
+/**
+ * Tracks the hosts on which a deployed autopilot's SSH key may be authorized. The list is stored on this machine, where
+ * the container cannot change it.
+ */
 export class KeyHosts {
   constructor(
     private readonly environment: AppEnvironment,
@@ -25,7 +28,7 @@ export class KeyHosts {
     return path.join(stateFolder(this.environment), 'deployed', 'ssh-hosts.json')
   }
 
-  /** Fails with `config-invalid` if the list cannot be read. */
+  /** Returns the hosts that may accept the SSH key. Fails with `config-invalid` if the list file cannot be read. */
   list(): Result<ReachedHost[], Failure> {
     return this.read().map((entries) => entries.filter((entry) => this.isOurs(entry)).map(({host}) => host))
   }
@@ -40,7 +43,10 @@ export class KeyHosts {
     })
   }
 
-  /** Another config file may have been deployed to the same container before. */
+  /**
+   * True if a list entry belongs to this deployment, even if it was recorded for an earlier config file in the same
+   * container.
+   */
   private isOurs({context, file, name}: Entry): boolean {
     const {owner} = this
     return name === owner.name && (file === owner.file || (context !== undefined && context === owner.context))
@@ -52,11 +58,11 @@ export class KeyHosts {
       const entries = JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entry[]
       if (entries.every(({host}) => typeof host.target.host === 'string')) return ok(entries)
     } catch {
-      // An unreadable file gets the same message as one with invalid entries.
+      // An unreadable list file is reported with the same error as one with invalid entries.
     }
 
     return fail('config-invalid', `cannot read the list of hosts with the autopilot's SSH key in ${this.file}`, {
-      hint: 'Repair that file. Or delete it, and remove the key by hand from hosts that have left the config file',
+      hint: 'Repair the host list. Or delete it, and manually remove the SSH key from hosts that are no longer in the config file',
     })
   }
 }

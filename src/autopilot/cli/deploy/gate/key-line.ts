@@ -8,13 +8,22 @@ import {GuestRepository} from '../../../../repositories/guest/guests.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {AddressService} from '../../../../services/guest/addresses.js'
 
-/** The base64 text starts with the type and the length of the key (RFC 8709). The comment is not used. */
+/**
+ * Matches an Ed25519 public key, whose base64 text starts with the key type and length (RFC 8709). The key's comment is
+ * ignored.
+ */
 const PUBLIC_KEY = /^(ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI[A-P][A-Za-z\d+/]{42})(?: [ -~]*)?$/
-/** The container reports its prefix lengths itself, and must not widen its subnet to all addresses. */
+/**
+ * Shortest prefix length allowed in `from=`. The container reports its own prefix, and must not be able to widen it to
+ * all addresses.
+ */
 const MIN_PREFIX = {4: 8, 6: 64} as const
 const USUAL_PREFIX = 24
 
-/** Returns the type and the key from the `.pub` file of the container. Fails with `refused` for anything but one Ed25519 key. */
+/**
+ * Returns the key type and key from the container's `.pub` file. Fails with `refused` unless the file holds exactly one
+ * Ed25519 key.
+ */
 export function parsePublicKey(text: string): Result<string, Failure> {
   const key = PUBLIC_KEY.exec(text)?.[1]
   if (key !== undefined) return ok(key)
@@ -29,7 +38,10 @@ export function keyLine(key: string, comment: string, from: readonly string[], c
   return `${options.join(',')} ${key} ${comment}`
 }
 
-/** Returns the static addresses of a container, and the subnets of its dynamic ones, for `from=`. */
+/**
+ * Returns a container's static addresses and the subnets of its dynamic ones, for the `from=` option in
+ * `authorized_keys`. Fails with the API's failure if its config or addresses cannot be read.
+ */
 export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
     const cards = cardsOf('lxc', yield* pve.repository(GuestRepository).config(container))
@@ -45,7 +57,7 @@ export function sourceAddresses(pve: Pve, container: Guest): ResultAsync<string[
   })
 }
 
-/** sshd rejects a network whose host bits are set. */
+/** Formats an address or subnet with its host bits cleared, because sshd rejects a subnet with host bits set. */
 function networkText({family, value}: Pick<Cidr, 'family' | 'value'>, prefix?: number): string {
   const [groups, bits] = family === 4 ? [4, 8] : [8, 16]
   const hostBits = BigInt(Math.max(0, groups * bits - (prefix ?? groups * bits)))

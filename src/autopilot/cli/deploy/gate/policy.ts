@@ -10,27 +10,32 @@ import {deployAllows, type AutopilotSettings} from '../../../settings/settings.j
 import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'
 
-/** Operations that the key may run on the nodes, for one purpose. */
+/** Operations that the deployed autopilot's SSH key may run on the nodes, for one purpose. */
 export interface NodeGrant {
-  /** Completes "the key may …". */
+  /** Description for the deployment plan. It completes the sentence "the key may …". */
   readonly text: string
   readonly operations: readonly NodeOperation[]
   readonly scope: NodeScope
-  /** Patterns of the lines that the configuration of the guest must have when the command runs. */
+  /** Patterns for lines that the guest's config must contain when the SSH command runs. */
   readonly guestLines?: readonly string[]
-  /** Set if the grant is equivalent to root on the nodes, with the reason. */
+  /** The reason why this grant is equivalent to root on the nodes. Absent if it is not. */
   readonly isRootBecause?: string
 }
 
 const ANY_STORAGE = String.raw`[a-zA-Z][\w.-]*`
 const NOTHING: NodeScope = {vmids: '(?!)', storages: '(?!)'}
-/** Root in a privileged container can take over its node. */
+/** Guest config line that marks an unprivileged container. Root in a privileged container can take over its node. */
 const UNPRIVILEGED = 'unprivileged: 1'
-/** Other guests may have a VMID in the range of the test guests. */
+/**
+ * Matches the tag of a restore test guest. The VMID alone is not enough, because other guests may use the test range.
+ */
 const TEST_GUEST = `tags: (?:.*;)?${TEST_TAG}(?:;.*)?`
 const PRIVILEGED_IS_ROOT = 'root in a privileged container can take over its node'
 
-/** Returns what the key may do on the nodes. Without any grant, the nodes do not get the key. */
+/**
+ * Returns the operations that the SSH key may run on the nodes. If there are none, the key is not installed on the
+ * nodes.
+ */
 export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): NodeGrant[] {
   if (needs.nodes.length === 0) return []
   const guests = new Guests(settings, needs)
@@ -44,7 +49,7 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
   ]
 }
 
-/** Returns the policy of the forced command. */
+/** Converts grants into the rules that the SSH forced command enforces on a node. */
 export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
   return grants.flatMap(({guestLines, operations, scope, text}) =>
     operations.map(({rest, words}): GateRule => {
@@ -63,7 +68,8 @@ export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
 function archiveGrants(guests: Guests): NodeGrant[] {
   const {checksumArchive, readAndChecksumArchive, readArchive} = NODE_OPERATIONS
   const backedUp = guests.withPrivileges('backups')
-  // The archive of a container is also read to list and restore single files.
+  // Containers need read access even without copies, because listing and restoring single files reads their backup
+  // archives.
   const read = [...guests.withNodes('copies'), ...backedUp.filter(isContainer)]
   return [
     ...guests.grant(backedUp, 'compute checksums of the backups of', [checksumArchive]),
@@ -77,8 +83,10 @@ function updateGrants(guests: Guests): NodeGrant[] {
   const privileged = updated.filter((need) => guests.isPrivileged(need))
   const others = updated.filter((need) => !privileged.includes(need))
   return [
-    ...guests.grant(others, 'run any program, for updates, in', run, {guestLines: [UNPRIVILEGED]}),
-    ...guests.grant(privileged, 'run any program, for updates, in', run, {isRootBecause: PRIVILEGED_IS_ROOT}),
+    ...guests.grant(others, 'run any program (for updates) in the containers', run, {guestLines: [UNPRIVILEGED]}),
+    ...guests.grant(privileged, 'run any program (for updates) in the containers', run, {
+      isRootBecause: PRIVILEGED_IS_ROOT,
+    }),
   ]
 }
 
@@ -104,7 +112,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   if (containers.length === 0) return grants
 
   const run = {text: `run any program in ${range}`, operations: [runInContainer], scope}
-  // Since release 9, the token cannot restore a privileged container, so there is no such test guest.
+  // Since Proxmox VE 9, an API token cannot restore a privileged container, so no test guest can be privileged.
   return guests.needs.facts.release < 9 && containers.some((need) => guests.isPrivileged(need))
     ? [...grants, {...run, guestLines: [TEST_GUEST], isRootBecause: PRIVILEGED_IS_ROOT}]
     : [...grants, {...run, guestLines: [TEST_GUEST, UNPRIVILEGED]}]
@@ -115,10 +123,12 @@ function restoreGrants(guests: Guests): NodeGrant[] {
   const isEnabled = ({service = ''}: Need): boolean => deployAllows(guests.settings, 'restore_as_root', {name: service})
   const rootOnly = guests.withNodes('root-only restores').filter(isEnabled)
   const uploaded = guests.withNodes('copies').filter(isEnabled)
-  // Even a token restores `args` and `dev0` from an archive, so an upload is as powerful as a restore by root.
+  // Uploading an archive is as powerful as a restore by root, because even an API token restores `args` and `dev0` from
+  // an archive.
   const asRoot = {
     storages: ANY_STORAGE,
-    isRootBecause: 'an archive can give its guest the disks of the node (deploy.restore_as_root)',
+    isRootBecause:
+      'a forged archive can give the restored guest access to the disks of the node (deploy.restore_as_root)',
   }
   return [
     ...guests.grant(rootOnly, 'restore as root', [restore, configureGuest, testPath, readIdRanges], asRoot),
@@ -131,7 +141,8 @@ function secretGrants(guests: Guests): NodeGrant[] {
   const backedUp = guests.withPrivileges('backups')
   const grants = guests.grant(backedUp, 'read the encryption keys of the backup storages of', [readStorageKey])
   if (guests.settings.deploy?.storage_passwords === true) {
-    const isRootBecause = 'the password lets it store a forged backup, and restore that (deploy.storage_passwords)'
+    const isRootBecause =
+      'a storage password lets the autopilot store a forged backup and restore it (deploy.storage_passwords)'
     const text = 'read the passwords of the backup storages of'
     grants.push(...guests.grant(backedUp, text, [readStoragePassword], {isRootBecause}))
   }
@@ -141,7 +152,7 @@ function secretGrants(guests: Guests): NodeGrant[] {
   return [...grants, {text, operations: [readSystemFiles], scope: NOTHING}]
 }
 
-/** Selects guests by their needs, and turns them into scopes. */
+/** Selects guests by the access they need, and builds the SSH grants for them. */
 class Guests {
   constructor(
     readonly settings: AutopilotSettings,
@@ -156,13 +167,19 @@ class Guests {
     return this.needs.privileges.filter((need) => need.purpose === purpose)
   }
 
-  /** False if the configuration is unknown. The forced command checks it again for each request. */
+  /**
+   * True if a container is privileged; false if its config is unknown. The SSH forced command checks this again on
+   * every request.
+   */
   isPrivileged({service = ''}: Need): boolean {
     const config = this.needs.facts.guests.get(service)?.config
     return config !== undefined && Number(config['unprivileged']) !== 1
   }
 
-  /** Returns one grant for the guests and their backup storages, or none if there is no guest. */
+  /**
+   * Returns one SSH grant that covers the selected guests and their backup storages; an empty list if no guest is
+   * selected.
+   */
   grant(
     selected: readonly Need[],
     action: string,
@@ -171,7 +188,7 @@ class Guests {
   ): NodeGrant[] {
     if (selected.length === 0) return []
     const {defaultStorages, guests, vmids: existing} = this.needs.facts
-    // Existing guests that the config file leaves out must not count as future guests.
+    // The pattern for future guests must not match existing guests that the config file excludes.
     const future = String.raw`(?!${anyOf(existing)}\b)[1-9]\d*`
     const vmids = [...new Set(selected.map(({guest}) => guest?.vmid ?? future))].join('|')
     const used = selected.flatMap(({service}) =>
@@ -190,7 +207,10 @@ function hasGuest(needs: readonly Need[], {service}: Need): boolean {
   return needs.some((need) => need.service === service)
 }
 
-/** Returns a pattern for literal words. Storage IDs come from the server, so only valid ones are used. */
+/**
+ * Returns a regular expression that matches any of the words. Invalid words are dropped, because storage IDs come from
+ * the server.
+ */
 function anyOf(words: readonly (number | string)[]): string {
   const valid = [...new Set(words.map(String))].filter((word) => /^\w[\w.-]*$/.test(word))
   return valid.length === 0 ? '(?!)' : `(?:${valid.map((word) => word.replaceAll('.', '[.]')).join('|')})`

@@ -1,19 +1,27 @@
 import {GATE_REFUSAL, LIMITED, MARK} from '../../../programs/program.js'
 
-/** A kind of command that the key may run. All patterns are regular expressions that must match a whole word or line. */
+/**
+ * A command pattern that the autopilot's SSH key may run on a node. Each regular expression must match an entire
+ * argument or line.
+ */
 export interface GateRule {
-  /** Why the rule exists, for people who read the file on a node. */
+  /** Why the rule exists, for administrators who read the policy file on a node. */
   readonly purpose: string
   readonly words: readonly ({readonly pattern: string} | string)[]
-  /** What may follow the words: anything, or pairs of patterns for an option and its value. By default, nothing. */
+  /**
+   * The arguments allowed after the fixed words: any, or pairs of patterns for an option and its value. Default: none.
+   */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
-  /** The index of the word that has a VMID, and the lines that the configuration of this guest must have at that moment. */
+  /**
+   * The index of the argument that holds a VMID, and the lines that this guest's config must contain when the command
+   * runs.
+   */
   readonly guest?: {readonly word: number; readonly lines: readonly string[]}
 }
 
 /**
- * The forced command. It is written in Perl, which every Proxmox VE node has. It reads the words of a request without a shell,
- * accepts only the quoting that `shellWord` produces, and runs the words that it has checked.
+ * The SSH forced command, written in Perl because every Proxmox VE node has Perl. It splits a request into arguments
+ * without a shell, accepts only the quoting that `shellWord` produces, and executes exactly the checked arguments.
  */
 const PROGRAM = String.raw`#!/usr/bin/perl
 # Limits the SSH key of a homelab autopilot to the commands at the end of this file. Written by: homelab autopilot deploy
@@ -95,8 +103,8 @@ const REFUSAL =
   'Restores from a copy and restores as root need deploy.restore_as_root, or --local'
 
 /**
- * Returns the forced command with its policy.
- * @param configs the folder with the configurations of the guests
+ * Returns the source of the SSH forced command, with its rules appended.
+ * @param configs the folder that holds the guest configs
  */
 export function gateProgram(rules: readonly GateRule[], configs = '/etc/pve'): string {
   const policy = {refusal: GATE_REFUSAL.prefix + REFUSAL, mark: MARK, timeLimit: LIMITED, configs, rules}

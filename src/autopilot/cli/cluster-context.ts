@@ -23,7 +23,7 @@ export async function clusterContext(
 ): Promise<Result<ContextSettings, Failure>> {
   if (login === undefined || typed !== undefined)
     return loadContext(
-      typed === undefined && context !== undefined ? withoutPlace(environment) : environment,
+      typed === undefined && context !== undefined ? withoutEndpointOverrides(environment) : environment,
       typed ?? context,
       () => {},
     )
@@ -58,7 +58,7 @@ export async function clusterContext(
  * Removes the environment variables that override a context's endpoints and certificate, because they may be meant for
  * another cluster.
  */
-function withoutPlace(environment: AppEnvironment): AppEnvironment {
+function withoutEndpointOverrides(environment: AppEnvironment): AppEnvironment {
   const {HOMELAB_CA_FILE: _, HOMELAB_ENDPOINTS: __, HOMELAB_FINGERPRINT: ___, ...env} = environment.env
   return {...environment, env}
 }
@@ -109,7 +109,7 @@ export async function clusterMismatch(
   // The config file's context may have been deleted, e.g. by `simulator stop`.
   const urls =
     login?.endpoints.map((endpoint) => endpointUrl(endpoint)) ??
-    (await loadContext(withoutPlace(environment), context, () => {})).unwrapOr(undefined)?.endpoints
+    (await loadContext(withoutEndpointOverrides(environment), context, () => {})).unwrapOr(undefined)?.endpoints
   const configured = login === undefined ? `context "${context}"` : `the cluster at ${urls?.[0]}`
   const isOther = ({endpoints}: Pick<ContextSettings, 'endpoints'>): boolean =>
     !endpoints.some((url) => urls?.includes(url))

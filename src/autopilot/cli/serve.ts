@@ -77,7 +77,7 @@ export function addressOf(listen: string): {readonly host: string; readonly port
 }
 
 /** Matches the network interfaces of local containers and VMs, whose addresses other devices cannot reach. */
-const INNER = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
+const VIRTUAL_INTERFACE = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
 
 /**
  * Returns the host names or IP addresses at which other devices can reach the dashboard.
@@ -87,7 +87,7 @@ const INNER = /^(?:br-|cni|docker|lxc|podman|veth|virbr)/
 export function namesOf(host: string, names: readonly string[], interfaces = os.networkInterfaces()): string[] {
   if (host !== '0.0.0.0' && host !== '::') return [host]
   if (names.length > 0) return [...names]
-  const outer = Object.entries(interfaces).flatMap(([name, all = []]) => (INNER.test(name) ? [] : all))
+  const outer = Object.entries(interfaces).flatMap(([name, all = []]) => (VIRTUAL_INTERFACE.test(name) ? [] : all))
   // Skip link-local IPv6 addresses (fe80:…), which work only with an interface name.
   const usable = outer.filter(({address, family, internal}) =>
     family === 'IPv4' ? !internal : host === '::' && !internal && !address.startsWith('fe80'),

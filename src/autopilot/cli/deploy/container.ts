@@ -62,8 +62,8 @@ export class DeployedContainer {
     }).andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return okAsync(Buffer.from(stdout).toString('utf8').trim())
       if (signal.aborted) return errAsync(failure('interrupted', `interrupted: ${what}`))
-      const said = Buffer.from(stderr.length > 0 ? stderr : stdout)
-      const last = said.toString('utf8').trim().split('\n').slice(-3).join('; ')
+      const output = Buffer.from(stderr.length > 0 ? stderr : stdout)
+      const last = output.toString('utf8').trim().split('\n').slice(-3).join('; ')
       return errAsync(
         failure('conflict', `cannot ${what} in ${guestLabel(container)}: ${last || `exit code ${exitCode}`}`, {
           hint: 'Run the same command again to continue from this step',
@@ -73,10 +73,10 @@ export class DeployedContainer {
   }
 
   installPackages(): ResultAsync<string, Failure> {
-    const isThere = `dpkg-query -W -f '\${db:Status-Status}\\n' ${PACKAGES} 2>/dev/null | grep -cx installed`
+    const countInstalled = `dpkg-query -W -f '\${db:Status-Status}\\n' ${PACKAGES} 2>/dev/null | grep -cx installed`
     return this.run(
       'install packages',
-      `[ "$(${isThere})" = ${PACKAGES.split(' ').length} ] || { apt-get update -q && apt-get install -q --yes --no-install-recommends ${PACKAGES}; }`,
+      `[ "$(${countInstalled})" = ${PACKAGES.split(' ').length} ] || { apt-get update -q && apt-get install -q --yes --no-install-recommends ${PACKAGES}; }`,
     )
   }
 

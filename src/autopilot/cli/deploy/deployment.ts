@@ -177,7 +177,7 @@ export class Deployment {
     const done = await this.carryOut([
       this.waitStep(inside),
       this.keyStep(inside),
-      ['save the autopilot state', () => this.keepState(inside)],
+      ['save the autopilot state', () => this.saveState(inside)],
       [
         'delete the container',
         async () => {
@@ -191,7 +191,7 @@ export class Deployment {
       ['delete the API token', () => this.#access.forget(name, options)],
     ])
     if (done.isErr()) await resumeJobs(inside)
-    return done.map(() => (fs.existsSync(this.keptFile) ? this.keptFile : undefined))
+    return done.map(() => (fs.existsSync(this.savedStateFile) ? this.savedStateFile : undefined))
   }
 
   private get identity(): Omit<DeploymentRecord, 'digest'> {
@@ -209,7 +209,7 @@ export class Deployment {
     ]
   }
 
-  private get keptFile(): string {
+  private get savedStateFile(): string {
     return path.join(stateFolder(this.parts.environment), 'deployed', `${this.container.name ?? ''}.tgz`)
   }
 
@@ -270,7 +270,7 @@ export class Deployment {
     )
   }
 
-  private keepState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
+  private saveState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
     const {runtime} = this.parts
     const key = './root/.config/homelab/secrets/backup-key'
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
@@ -278,8 +278,8 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
     return inside.run('archive the autopilot state', pack).andThen((text) => {
       // After an interrupted deployment, the container may have no state. Keep the previously saved state in that case.
       if (text !== 'packed') return okAsync(undefined)
-      fs.mkdirSync(path.dirname(this.keptFile), {recursive: true, mode: 0o700})
-      return localSink(runtime, this.keptFile, '').andThen(({sink}) =>
+      fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
+      return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>
         pullFromContainer(inside.place, PACKED, sink).andThen(() => sink.commit()),
       )
     })
@@ -287,7 +287,7 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
 
   /** Restores the state that `deploy --remove` saved for a container with this name. */
   private restoreState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
-    if (!fs.existsSync(this.keptFile)) return okAsync(undefined)
+    if (!fs.existsSync(this.savedStateFile)) return okAsync(undefined)
     // Unpack into a temporary folder and rename it last, so that a partly unpacked state is never used.
     const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
 mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
@@ -295,7 +295,7 @@ mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
     return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((isThere) =>
       isThere === 'yes'
         ? okAsync<unknown, Failure>(undefined)
-        : localSource(this.parts.runtime, this.keptFile)
+        : localSource(this.parts.runtime, this.savedStateFile)
             .andThen(({bytes}) => pushToContainer(inside.place, PACKED, bytes))
             .andThen(() => inside.run('restore the autopilot state', unpack)),
     )

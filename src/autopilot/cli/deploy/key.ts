@@ -89,7 +89,7 @@ export class DeployedKey {
     const isShared = (context.ssh?.user ?? 'root') === 'root'
     const unlisted = needs.nodes.length === 0 ? await this.nodeHosts(isShared ? [container.node] : members) : []
     const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]
-    const left = await this.takeBack(unneeded, members)
+    const left = await this.removeFrom(unneeded, members)
     for (const {warning} of left) options.onWarning?.(warning)
     const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
     // Write the host list before authorizing the SSH key, so that an interruption cannot leave the key on an unlisted
@@ -118,7 +118,7 @@ export class DeployedKey {
     const {hosts, sftpHosts} = namedHosts(this.settings)
     const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
     const known = [...recorded.value, ...named]
-    const failed = await this.takeBack([...known, ...(await this.nodeHosts(members))], members)
+    const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
     // Keep only failed hosts that were already listed. An unlisted node has the SSH key only if another machine or an
     // older version deployed it.
     const left = failed.filter(({host}) => known.includes(host))
@@ -182,7 +182,7 @@ export class DeployedKey {
   }
 
   /** Removes the autopilot's SSH key from hosts, and returns those that may still accept it. */
-  private async takeBack(
+  private async removeFrom(
     hosts: readonly ReachedHost[],
     members: readonly string[],
   ): Promise<{host: ReachedHost; warning: string}[]> {

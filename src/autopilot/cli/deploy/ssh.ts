@@ -36,7 +36,7 @@ const IS_NODE = 'homelab:node'
  * a missing final newline. $2: folder of the forced command. $4: the line to use if the host is a node. $5 and $6: name
  * and source of the forced command.
  */
-const ACCEPT = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
+const AUTHORIZE_KEY = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
 line=$3
 if [ -n "$5" ]; then
 mkdir -p "$2" && printf %s "$6" >"$2/new" && mv "$2/new" "$2/$5" || exit 1
@@ -48,7 +48,7 @@ ${REMOVE_LINES}
 grep -qxF "$line" authorized_keys || { [ -z "$(tail -c 1 authorized_keys)" ] || echo >>authorized_keys; printf '%s\\n' "$line" >>authorized_keys; } || exit 1
 cat /etc/ssh/ssh_host_*_key.pub`
 /** Shell script that removes the `authorized_keys` lines with the comment $1, and the forced command's folder $2. */
-const FORGET = `cd ~/.ssh 2>/dev/null || exit 0
+const REVOKE_KEY = `cd ~/.ssh 2>/dev/null || exit 0
 rm -rf "./$2"; rmdir "\${2%/*}" 2>/dev/null; [ -f authorized_keys ] || exit 0
 line=
 ${REMOVE_LINES}`
@@ -209,7 +209,7 @@ export function acceptOn(
     .settingsOf(target.host)
     .andThen(outputOf)
     .andThen((settings) =>
-      remotely(ssh, target, ACCEPT, words, batch).map((printed) => {
+      runRemoteScript(ssh, target, AUTHORIZE_KEY, words, batch).map((printed) => {
         const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
         const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
         const address = port === '22' ? host : `[${host}]:${port}`
@@ -238,7 +238,7 @@ export function forgetOn(
   ssh: Ssh,
   batch: boolean,
 ): ResultAsync<string, Failure> {
-  return remotely(ssh, target, FORGET, [comment, folder], batch)
+  return runRemoteScript(ssh, target, REVOKE_KEY, [comment, folder], batch)
 }
 
 /** Returns a shell command that removes the autopilot's SSH key from a host manually. */
@@ -247,7 +247,7 @@ export function manualRemoval({target}: ReachedHost, {comment}: KeyNames): strin
   return shellLine(['ssh', ...port, target.host, `sed -i --follow-symlinks "/ ${comment}\\$/d" .ssh/authorized_keys`])
 }
 
-function remotely(
+function runRemoteScript(
   ssh: Ssh,
   target: SshTarget,
   script: string,

@@ -11,7 +11,7 @@ const escaped = (text: string): string =>
 export function kitPage(kit: Kit): string {
   const {computer, files} = kit
   const codes = files.flatMap(({name, text}) => {
-    const parts = partsOf(text)
+    const parts = qrChunks(text)
     return parts.map((part, index) => {
       const title = parts.length === 1 ? name : `${name}, part ${index + 1} of ${parts.length}`
       return `<figure>${encodeQr(part, 'svg')}<figcaption>${escaped(title)}</figcaption></figure>`
@@ -39,7 +39,7 @@ ${codes.join('\n')}
 }
 
 /** Splits a text at line breaks into chunks that each fit into a QR code. */
-function partsOf(text: string): string[] {
+function qrChunks(text: string): string[] {
   const parts = ['']
   for (const line of text.split(/(?<=\n)/)) {
     const last = parts.at(-1) ?? ''

@@ -42,12 +42,24 @@ export class ProgramHelp extends Help {
     const topics = this.sortedTopics.filter(({name}) => !name.includes(':'))
     const commands = this.sortedCommands.filter(({id}) => !id.includes(':') && !TOPICS.has(id))
     const width = Math.max(...Object.values(FIRST_STEPS).flatMap((rows) => rows.map(([task]) => task.length)))
-    const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) =>
-      this.section(heading, rows.map(([task, command]) => `${task.padEnd(width)}  ${bin} ${command}`).join('\n')),
-    )
+    const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) => this.#taskSection(heading, rows, width))
     const usage = this.section('USAGE', `$ ${bin} COMMAND [flags]`)
     const sections = [PROGRAM_SUMMARY, usage, this.formatTopics(topics), this.formatCommands(commands), ...firstSteps]
     this.log(`${sections.join('\n\n')}\n`)
+  }
+
+  /** The autopilot has about 30 commands, so its help ends with the ones for everyday tasks. */
+  protected override async showTopicHelp(topic: Interfaces.Topic): Promise<void> {
+    await super.showTopicHelp(topic)
+    if (topic.name !== 'autopilot') return
+    const rows = FIRST_STEPS['AUTOMATE BACKUPS, UPDATES AND MONITORING']
+    const width = Math.max(...rows.map(([task]) => task.length))
+    this.log(`${this.#taskSection('COMMON TASKS', rows, width)}\n`)
+  }
+
+  #taskSection(heading: string, rows: readonly (readonly [task: string, command: string])[], width: number): string {
+    const lines = rows.map(([task, command]) => `${task.padEnd(width)}  ${this.config.bin} ${command}`)
+    return this.section(heading, lines.join('\n'))
   }
 
   protected override formatTopic(topic: Interfaces.Topic): string {

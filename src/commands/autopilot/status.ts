@@ -107,7 +107,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
     const findings = this.format === 'table' ? [...openFindingLines(rows, problems), ...notTestableLines(rows)] : []
-    if (findings.length > 0) this.onClose(() => this.note(findings.join('\n')))
+    if (findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
     return shown
   }
 

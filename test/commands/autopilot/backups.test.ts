@@ -59,9 +59,7 @@ describe('autopilot', () => {
     const inFolder = (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: home, cwd: here})
     const ignored = await inFolder('autopilot', 'validate')
     expect(ignored.exitCode).to.equal(5)
-    expect(ignored.json().error.hint).to.equal(
-      `To approve the config file: homelab config trust ${here}/homelab-autopilot.yaml`,
-    )
+    expect(ignored.json().error.hint).to.equal(`To use it: homelab config trust ${here}/homelab-autopilot.yaml`)
     const approved = await inFolder('config', 'trust', 'homelab-autopilot.yaml', '--yes')
     expect([approved.exitCode, approved.stderr]).to.deep.equal([0, 'services: []\n'])
     expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(0)

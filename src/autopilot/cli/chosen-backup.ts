@@ -209,3 +209,14 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
     },
   )
 }
+
+/** Ends the command with a usage error if the restore flags do not fit the kind of service. */
+export function checkRestoreFlags({autopilot, command, flags, service}: RestoreCommand, inPlace: boolean): void {
+  const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
+  if (flags.as !== undefined && !asNewGuest)
+    command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
+  const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
+  if (!isPossible)
+    command.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
+  if (flags.path !== undefined && inPlace) command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
+}

@@ -97,10 +97,9 @@ export default class AutopilotServe extends CredentialCommand {
       ),
     )
     this.onClose(() => server.close())
-    const urls = dashboardUrls(server.url, flags)
-    const address = {urls, fingerprint: certificate?.fingerprint}
+    const address = {urls: dashboardUrls(server.url, flags), fingerprint: certificate?.fingerprint}
     daemons.setDashboard(address)
-    this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${urls.join(' ')}`)
+    this.daemonLog.write(`started homelab ${this.config.version}, dashboard: ${address.urls.join(' ')}`)
     const login = {token, folder, fileWords: this.fileWords, isTerminal: this.runtime.stdout.isTTY}
     for (const line of dashboardLines(address, login, this.runtime.now())) this.line(line)
     if (autopilot.settings.channels.length === 0) await this.warning(NO_CHANNEL)
@@ -117,7 +116,7 @@ export default class AutopilotServe extends CredentialCommand {
     await this.runtime.sleep(SHUTDOWN_MS, ended.signal)
     await this.interruption.lastWork()
     if (!ended.signal.aborted) this.runtime.exit(0)
-    return this.present({url: `${urls[0]}/`}, {text: ''})
+    return this.present({url: `${address.urls[0]}/`}, {text: ''})
   }
 
   override async warning(text: string): Promise<void> {

@@ -9,6 +9,7 @@ import {shortBackupId, type Backup} from '../../../autopilot/catalog/selection.j
 import {
   backupFlags,
   backupToRestore,
+  checkRestoreFlags,
   performRestore,
   restorePath,
   undoFlag,
@@ -71,21 +72,11 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const [service] = await this.storedServices([args.service])
     const context = {command: this, autopilot: await this.open(), service: service!, flags}
     if (flags.undo) return undoRestore(context)
-    this.checkFlags(context, flags['in-place'])
+    checkRestoreFlags(context, flags['in-place'])
     const backup = await backupToRestore(context, !flags.yes && this.format !== 'json')
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     return this.restore(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})
-  }
-
-  private checkFlags({autopilot, flags, service}: RestoreCommand, inPlace: boolean): void {
-    const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
-    if (flags.as !== undefined && !asNewGuest)
-      this.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
-    const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles
-    if (!isPossible)
-      this.fail('usage', `--to and --path are for files; ${service.name} is a guest`, {hint: 'Use --as NAME'})
-    if (flags.path !== undefined && inPlace) this.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
   }
 
   private async restore(context: RestoreCommand, chosen: Backup, where: RestoreTarget): Promise<object> {

@@ -12,7 +12,10 @@ export const apprise = channelKind({
   type: 'apprise',
   description: 'Sends notifications through Apprise. The `apprise` program must be installed.',
   settings: {urls: requiredSecret('Apprise URLs, one per line.')},
-  /** The URLs contain passwords, which other users could read in the arguments of the command. They are passed in a private file instead. */
+  /**
+   * Apprise URLs contain passwords, and other users can read a program's arguments. Pass the URLs in a private file
+   * instead.
+   */
   async send({urls}, {severity, title, ...message}, {programs}) {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-'))
     try {

@@ -50,7 +50,10 @@ export const email = channelKind({
     }).compile()
     const content = await mail.build()
     let isGiven = false
-    /** Is asked for the content when the mail server accepts it. */
+    /**
+     * Yields the email body. Nodemailer reads the body only after the SMTP server has accepted the sender and
+     * recipients.
+     */
     function* given(): Generator<Buffer> {
       isGiven = true
       yield content
@@ -64,7 +67,7 @@ export const email = channelKind({
       )
       return rejected.length === 0
         ? ok(undefined)
-        : err(failure('partial', `the mail server refuses ${rejected.map(String).join(', ')}`))
+        : err(failure('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`))
     }
     return connected(server, send, () => isGiven)
   },
@@ -72,8 +75,8 @@ export const email = channelKind({
 })
 
 /**
- * Connects to a mail server, verifies it and logs in.
- * @param isGiven returns true once the server may have the mail, even if it does not say so
+ * Connects to an SMTP server, verifies its certificate, logs in, and then runs `work`.
+ * @param isGiven returns true once the email body has been transmitted, so that a later error may still mean delivery
  */
 async function connected(
   server: MailServer,
@@ -82,7 +85,7 @@ async function connected(
 ): Promise<Result<void, Failure>> {
   const {smtp_host: host, smtp_password: pass = '', smtp_port: at = SUBMISSION_PORT, smtp_user: user} = server
   const {default: Connection} = await import('nodemailer/lib/smtp-connection')
-  // A password is sent only over an encrypted connection to a trusted server. Mail without one is encrypted if possible.
+  // Send a password only over TLS to a trusted server. Without a login, use TLS if the server offers it.
   const trust = {...server, isOpen: user === undefined && server.ca_file === undefined}
   const isOpen = trust.isOpen && server.fingerprint === undefined
   const connection = new Connection({
@@ -98,7 +101,7 @@ async function connected(
   const use = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
     const broken = new Promise<never>((_, reject) => {
       connection.on('error', reject)
-      signal.addEventListener('abort', () => reject(new Error('no answer')), {once: true})
+      signal.addEventListener('abort', () => reject(new Error('the mail server did not respond')), {once: true})
     })
     const step = (begin: (done: (error?: Error | null) => void) => void): Promise<void> =>
       Promise.race([
@@ -115,7 +118,7 @@ async function connected(
     return await withTimeLimit(2 * SEND_TIMEOUT_MS, use)
   } catch (error) {
     const {message, responseCode = 0} = error as SMTPConnection.SMTPError
-    // Spam filters, for example, refuse a mail for its text.
+    // A 5xx response after the email body means that the server rejected the content, as spam filters do.
     return isGiven() && responseCode >= 500
       ? err(failure('refused', message))
       : err(notSent(isGiven() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))

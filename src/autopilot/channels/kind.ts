@@ -8,7 +8,10 @@ import type {Message} from '../settings/notification.js'
 import type {Channel, ReadSecret} from '../settings/settings.js'
 import {notSent, reach} from './post.js'
 
-/** A setting with a secret. The autopilot file contains its value, or the file, command or variable to read it from. */
+/**
+ * A channel setting that is a secret. The config file contains either the value, or a file, command or environment
+ * variable that provides it.
+ */
 export interface SecretSetting<Required extends boolean = boolean> {
   readonly secret: string
   readonly required: Required
@@ -16,7 +19,7 @@ export interface SecretSetting<Required extends boolean = boolean> {
 
 export type ChannelSettings = Readonly<Record<string, SecretSetting | z.ZodMiniType>>
 
-/** The settings as passed to `send`, with secrets as text. */
+/** The settings of a notification channel as `send` receives them, with secrets resolved to strings. */
 type Values<S extends ChannelSettings> = {
   readonly [K in keyof S]: S[K] extends SecretSetting<infer Required>
     ? Required extends true
@@ -29,27 +32,33 @@ type Values<S extends ChannelSettings> = {
 
 export interface Means {
   readonly programs: Programs
-  /** Only for channels with the setting `plugin`. */
+  /** The plugin to run. Set only for channels of type `plugin`. */
   readonly plugin?: Plugin
 }
 
-/** One way to send messages, e.g. by email. Each kind has its own file with its settings, the format of its messages, and the request. */
+/**
+ * A type of notification channel, such as email or ntfy. Each type has one source file with its settings and its
+ * request format.
+ */
 export interface ChannelKind {
-  /** The `type` of the channel in the autopilot file. */
+  /** The `type` of the notification channel in the config file. */
   readonly type: string
-  /** Explains the type in editors and in the reference. */
+  /** Describes the channel type in the JSON Schema and in the configuration reference. */
   readonly description: string
   readonly settings: ChannelSettings
   /**
-   * Tries once to send a message. Fails with `outcome-unknown` if it may have arrived although the server did not answer, and with
-   * `refused` if the server does not accept its text.
+   * Makes one attempt to send a message. Fails with `unreachable` if the message was not delivered, `outcome-unknown`
+   * if it may have arrived, `refused` if the server rejects its text, and `partial` if only some recipients got it.
    */
   send(settings: Readonly<Record<string, unknown>>, message: Message, means: Means): PromiseLike<Result<void, Failure>>
-  /** Connects and logs in without sending anything. By default, only the server of `url` is tried. */
+  /** Tests the connection and login without sending a message. Default: connect to the server in the `url` setting. */
   check?(settings: Readonly<Record<string, unknown>>): PromiseLike<Result<void, Failure>>
 }
 
-/** @param description explains the secret in editors */
+/**
+ * Declares an optional secret setting of a notification channel.
+ * @param description help text for the JSON Schema and the configuration reference
+ */
 export function secret(description: string): SecretSetting<false> {
   return {secret: description, required: false}
 }
@@ -62,7 +71,7 @@ export function isSecret(setting: SecretSetting | z.ZodMiniType): setting is Sec
   return 'secret' in setting
 }
 
-/** Defines a kind of channel. The types of its settings follow from its schema. */
+/** Defines a type of notification channel. TypeScript infers the types of its settings from their schemas. */
 export function channelKind<S extends ChannelSettings>(kind: {
   readonly type: string
   readonly description: string
@@ -73,7 +82,10 @@ export function channelKind<S extends ChannelSettings>(kind: {
   return kind
 }
 
-/** Creates a channel of the autopilot file. Its secrets are read again for each message, and removed from the messages of failures. */
+/**
+ * Creates a notification channel from its settings. The channel reads its secrets again for every message, and redacts
+ * them from errors.
+ */
 export function newChannel(
   kind: ChannelKind,
   {on, name, plugin}: Pick<Channel, 'name' | 'on' | 'plugin'>,
@@ -111,7 +123,9 @@ export function newChannel(
   }
 }
 
-/** Settings that make a channel throw must not keep the others from sending. */
+/**
+ * Converts an exception to a failure, so that one misconfigured channel cannot stop the other channels from sending.
+ */
 async function attempt(work: () => Promise<Result<void, Failure>>): Promise<Result<void, Failure>> {
   try {
     return await work()

@@ -11,7 +11,7 @@ import {slack} from './slack.js'
 import {telegram} from './telegram.js'
 import {webhook} from './webhook.js'
 
-/** All kinds of channels, in the order in which they are offered. */
+/** All types of notification channels, in the order in which the documentation lists them. */
 export const CHANNELS: readonly ChannelKind[] = [
   email,
   ntfy,
@@ -26,7 +26,7 @@ export const CHANNELS: readonly ChannelKind[] = [
   plugin,
 ]
 
-/** Names of the settings of channels that contain secrets. */
+/** The names of all channel settings that contain secrets. */
 export const CHANNEL_SECRETS: readonly string[] = [
   ...new Set(
     CHANNELS.flatMap(({settings}) =>

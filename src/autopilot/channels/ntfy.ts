@@ -3,7 +3,7 @@ import {channelKind, requiredSecret, secret} from './kind.js'
 import {post, reach} from './post.js'
 import {trustSettings} from './trust.js'
 
-/** Maximum length of a message. The server refuses longer ones. */
+/** The ntfy server rejects messages that are much longer than this. */
 const MAX_BYTES = 4000
 /** The ntfy priorities `high`, `default` and `low`. */
 const PRIORITIES = {critical: 4, warning: 3, info: 2}
@@ -29,7 +29,10 @@ export const ntfy = channelKind({
   check: ({token, url, ...trust}) => reach(url, {...trust, isOpen: isOpen(url, token)}),
 })
 
-/** True if neither a login nor a token is sent, to a server at home. */
+/**
+ * True if an ntfy server is on the local network and gets no credentials. A self-signed certificate is accepted from
+ * such a server.
+ */
 function isOpen(url: string, token: string | undefined): boolean {
   const {hostname, username} = new URL(url)
   return token === undefined && username === '' && !isPublic(hostname)

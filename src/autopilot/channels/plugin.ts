@@ -13,7 +13,7 @@ export const plugin = channelKind({
     timeout: optional(duration, 'Time limit for one call of the plugin.', '1m'),
   },
   async send(_, message, {plugin: own, programs}) {
-    if (own === undefined) return fail('config-invalid', 'missing plugin')
+    if (own === undefined) return fail('config-invalid', 'the notification channel has no plugin setting')
     return (await runPlugin(own, {action: 'notify', message}, programs)).map(() => undefined)
   },
 })

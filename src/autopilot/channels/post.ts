@@ -5,16 +5,19 @@ import {redact} from '../../domain/text/redact.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {connected, Distrust, type Trust} from './trust.js'
 
-/** Time limit for sending a message. */
+/** Time limit for sending one notification. */
 export const SEND_TIMEOUT_MS = 20_000
 
 const MAX_REASON = 200
 const LEAST_KEY = 12
-/** Status codes for texts that are too long, or have characters that a server does not accept. */
+/** HTTP status codes that mean the server rejected the notification's text, for example as too long. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
 const BUSY: ReadonlySet<number> = new Set([429, 503])
 
-/** Sends JSON to a URL, which may contain a login or a key. Redirects are not followed, because they could lead to another server. */
+/**
+ * Posts JSON to a URL, which may contain credentials. Redirects are not followed, because they could leak the
+ * credentials to another server. Fails with the same kinds as `ask`.
+ */
 export function post(
   url: string,
   body: object,
@@ -31,21 +34,24 @@ interface WebRequest {
   readonly trust?: Trust
 }
 
-/** Sends a request to a URL once. */
+/**
+ * Sends one HTTP request without retries. Fails with `refused` if the server rejects the body, `outcome-unknown` on a
+ * timeout after the request was sent, and `unreachable` for every other error.
+ */
 export async function ask(
   url: string,
   {headers, method, text = '', trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
-  if (!URL.canParse(url) || !/^https?:/.test(url)) return err(notSent(false, 'invalid address'))
+  if (!URL.canParse(url) || !/^https?:/.test(url)) return err(notSent(false, 'the URL is not a valid HTTP or HTTPS address'))
   const address = new URL(url)
-  // People write a password as it is, although `%` begins an escape in an address.
+  // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
   const login = [address.username, address.password]
     .map((part) => decodeURIComponent(part.replaceAll(/%(?![\da-f]{2})/gi, '%25')))
     .join(':')
   let isSent = false
   const send = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
     const socket = await connected(address, trust, signal)
-    // eslint-disable-next-line boundaries/dependencies -- loaded by a message alone, long after the start
+    // eslint-disable-next-line boundaries/dependencies -- imported on first use, so it does not slow down startup
     const {request} = await import('node:http')
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const sent = request({
@@ -61,7 +67,7 @@ export async function ask(
         },
       })
       sent.on('error', reject).on('response', resolve)
-      // Without an answer or an error, e.g. if the server wants another protocol.
+      // The connection can close without a response or an error, for example if the server expects another protocol.
       sent.on('close', () => reject(new Error('closed')))
       sent.end(text, () => (isSent = true))
     })
@@ -81,7 +87,10 @@ export async function ask(
 
 const MAX_ANSWER = 2 ** 14
 
-/** Returns why a server has not done what it was asked for, although its status says so: `{"ok": false, "error": "no such chat"}`. */
+/**
+ * Returns the error from a 2xx response whose JSON body reports a failure, such as `{"ok": false, "error": "no such
+ * chat"}`.
+ */
 async function problemIn(answer: IncomingMessage, keys: readonly string[]): Promise<string | undefined> {
   let text = ''
   try {
@@ -92,20 +101,25 @@ async function problemIn(answer: IncomingMessage, keys: readonly string[]): Prom
 
     const {description, error, message, msg, ok: isDone, success = isDone} = JSON.parse(text) as Record<string, unknown>
     const reason = [description, error, message, msg].find((one) => typeof one === 'string')
-    const said = redact(String(reason ?? 'not sent'), keys).slice(0, MAX_REASON)
-    return success === false ? `the server answers: ${said}` : undefined
+    const said = redact(String(reason ?? 'no reason given'), keys).slice(0, MAX_REASON)
+    return success === false ? `the server reported an error: ${said}` : undefined
   } catch {
-    // Most servers answer with other text.
+    // Most servers respond with plain text, which carries no error to report.
     return undefined
   }
 }
 
-/** Returns the parts of an address that may be keys, which a server could repeat. */
+/**
+ * Returns the URL segments that are long enough to be API keys, so that they can be redacted from a server's error
+ * message.
+ */
 function keysIn({pathname, searchParams}: URL): string[] {
   return [...pathname.split(/[/:]/), ...searchParams.values()].filter(({length}) => length >= LEAST_KEY)
 }
 
-/** Connects to the server of a URL, and verifies it, without sending anything. */
+/**
+ * Connects to the server of a URL and verifies its certificate, without sending a request. Fails with `unreachable`.
+ */
 export async function reach(url: string, trust: Trust): Promise<Result<void, Failure>> {
   try {
     const socket = await withTimeLimit(SEND_TIMEOUT_MS, (signal) => connected(new URL(url), trust, signal))
@@ -116,22 +130,28 @@ export async function reach(url: string, trust: Trust): Promise<Result<void, Fai
   }
 }
 
-/** Returns why a connection failed. Other messages are not quoted, because they may contain the URL with its key. */
+/**
+ * Describes a connection error. The original error message is not used, because it may contain the URL with its API
+ * key.
+ */
 function reasonOf(error: unknown): string {
   const {code, name} = error as Error & {code?: string}
   if (error instanceof Distrust) return error.message
   return isTimeout(error)
-    ? 'no answer'
+    ? 'the server did not respond in time'
     : typeof code === 'string'
       ? code
       : name === 'TypeError'
-        ? 'invalid address'
-        : 'no connection'
+        ? 'the URL is not a valid HTTP or HTTPS address'
+        : 'cannot connect to the server'
 }
 
 const isTimeout = (error: unknown): boolean => ['AbortError', 'TimeoutError'].includes((error as Error).name)
 
-/** @param isBusy true if the server asks to try again later, as mail servers do with senders that they do not know */
+/**
+ * Returns the failure for an undelivered notification.
+ * @param isBusy true if the server asked for a later retry, as mail servers with greylisting do
+ */
 export function notSent(mayHaveArrived: boolean, why: string, isBusy = false): Failure {
   return failure(mayHaveArrived ? 'outcome-unknown' : 'unreachable', why, isBusy ? {details: {isBusy}} : {})
 }

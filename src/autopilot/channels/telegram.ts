@@ -16,7 +16,8 @@ export const telegram = channelKind({
   },
   send({chat_id: chat, url}, {id, severity, text, title, url: link}) {
     const literal = cut(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
-    // Names and outputs of others may contain mentions and links, which Telegram leaves alone only in a code block.
+    // Send the text as a code block, so that Telegram ignores mentions and links in text that came from servers and
+    // guests.
     const entities = [{type: 'pre', offset: 0, length: literal.length}]
     return post(
       url,

@@ -6,7 +6,7 @@ import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {optional} from '../../domain/described.js'
 import {path} from '../settings/fields.js'
 
-/** Settings for a server at home, whose certificate no public authority has signed. */
+/** Channel settings for a notification server with a self-signed certificate or a private certificate authority. */
 export const trustSettings = {
   fingerprint: optional(
     z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
@@ -18,40 +18,44 @@ export const trustSettings = {
 export interface Trust {
   readonly fingerprint?: string | undefined
   readonly ca_file?: string | undefined
-  /** Accepts any certificate, because nothing secret is sent. */
+  /** True to accept any TLS certificate. Set only if the request contains no credentials. */
   readonly isOpen?: boolean
 }
 
-/** Returns options with which every connection is made. Afterwards, `distrust` decides whether anything is sent. */
+/**
+ * Returns TLS options that skip Node's own certificate check. The caller must verify the certificate with `distrust`
+ * before it sends data.
+ */
 export function tlsOptions({ca_file: file}: Trust): ConnectionOptions {
   return {rejectUnauthorized: false, ...(file !== undefined && {ca: fs.readFileSync(file)})}
 }
 
-/** Returns why nothing may be sent to a server; undefined if its certificate is trusted. */
+/** Returns the reason why a server's TLS certificate is not trusted, or undefined if the certificate is trusted. */
 export function distrust(
   socket: Socket | TLSSocket | undefined,
   {fingerprint, isOpen = false}: Trust,
 ): string | undefined {
   if (isOpen && fingerprint === undefined) return undefined
-  if (socket === undefined || !('getPeerCertificate' in socket)) return 'the server offers no encryption'
+  if (socket === undefined || !('getPeerCertificate' in socket)) return 'the server does not support TLS encryption'
   const actual = socket.getPeerCertificate().fingerprint256
   if (fingerprint !== undefined) {
     return actual === normalizeFingerprint(fingerprint)
       ? undefined
-      : `the server has another certificate than the expected one. If you have changed it, set fingerprint: ${actual}`
+      : `the TLS certificate of the server has changed. If you replaced the certificate, set fingerprint: ${actual}`
   }
 
   return socket.authorized
     ? undefined
-    : `the certificate of the server is not trusted (${String(socket.authorizationError)}). If it is yours, set fingerprint: ${actual}`
+    : `the certificate of the server is not trusted (${String(socket.authorizationError)}). To trust this certificate, set fingerprint: ${actual}`
 }
 
-/** The certificate of a server is not trusted, so nothing was sent. */
+/** Thrown if a server's TLS certificate is not trusted. No data has been sent to the server. */
 export class Distrust extends Error {}
 
 /**
- * Connects to the server of a URL and verifies its certificate, without sending anything. The signal closes the socket.
- * @throws `Distrust`, or the error of the socket
+ * Connects to the server of a URL and verifies its certificate, without sending data. Aborting the signal closes the
+ * socket.
+ * @throws `Distrust` for an untrusted certificate, or the socket's error
  */
 export async function connected({hostname, port, protocol}: URL, trust: Trust, signal: AbortSignal): Promise<Socket> {
   const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])

@@ -9,7 +9,10 @@ import {trustSettings} from './trust.js'
 import {slack} from './slack.js'
 import {telegram} from './telegram.js'
 
-/** Former values of `format`, from before these services got their own `type`. */
+/**
+ * Values of the webhook's `format` setting. These services now have their own channel types, but older config files
+ * still use `format`.
+ */
 export const FORMATS = {slack, discord, telegram, gotify}
 
 export const webhook = channelKind({

@@ -7,13 +7,13 @@ import {Reports} from './reports.js'
 
 const MAX_PROGRAMS = 16
 
-/** Runs health checks, with a limited number of programs at the same time. */
+/** Runs health checks, and limits how many external programs they start at the same time. */
 export class Checker {
   private readonly limit = new NodeLimit(MAX_PROGRAMS)
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Returns the problem that a check has found, or undefined. */
+  /** Runs a health check. Returns the problem that it found, or undefined if the check passed. */
   probe(check: HealthCheck): Promise<Problem> {
     const run = (): Promise<Problem> =>
       probe(check, this.autopilot.programs, (service) => this.autopilot.part(Reports).last(service), this.autopilot)

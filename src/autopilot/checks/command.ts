@@ -18,12 +18,17 @@ const settings = {
 const MAX_BYTES = 2 ** 20
 /** Exit codes with which `systemctl is-active` prints a state. */
 const SAYS_STATE = [0, 3, 4]
-/** What ssh, docker and systemctl say if this user may not ask them, or there is no systemd. The service may work all the same. */
+/**
+ * Errors from ssh, docker and systemctl that mean the health check lacks permission, or systemd is missing. The service
+ * itself may be healthy.
+ */
 const NOT_PERMITTED = /permission denied|not permitted|access denied|host key verification failed|connect to bus/i
 
 export interface CommandCheck extends HealthCheck {
   readonly command: readonly string[]
-  /** Accepted output, regardless of the exit code. Default: the program must succeed with any output. */
+  /**
+   * The outputs with which the health check passes, regardless of the exit code. Default: any output with exit code 0.
+   */
   readonly outputs?: readonly string[]
   readonly host?: RemoteHost
 }
@@ -48,7 +53,8 @@ export const command: CheckKind = {
         const output = text.trim()
         return (outputs?.includes(output) ?? true) ? undefined : `${args.at(-1)} is ${output || 'unknown'}`
       },
-      // A program of the user decides itself whether the service works.
+      // If the user's own check command exits with an error, the service is down, even if the error mentions
+      // permissions.
       (failed) => (outputs === undefined && failed.kind === 'task-failed' ? failed.message : problemOf(failed)),
     )
   },
@@ -66,7 +72,10 @@ export const command: CheckKind = {
   },
 }
 
-/** Returns the problem that a failed program means: one of the check itself if it is missing, or may not ask. */
+/**
+ * Describes the failure of a check program. A missing program or a permission error means "cannot be checked", not
+ * "down".
+ */
 export function problemOf({kind, message}: Failure): string {
   return kind === 'not-supported' || NOT_PERMITTED.test(message) ? CANNOT_CHECK + message : message
 }

@@ -12,7 +12,7 @@ interface ComposeCheck extends HealthCheck {
   readonly host?: RemoteHost
 }
 
-/** Checks whether all containers of a Compose project work. */
+/** The built-in health check for a Docker Compose project. */
 export const compose: CheckKind = {
   type: 'compose',
   description: 'The health check passes if all containers of a Compose project are running and none is unhealthy.',
@@ -28,7 +28,8 @@ export const compose: CheckKind = {
 
 function problemsOf({containers, project}: Application): ContainerProblem[] {
   const own = containers.filter(({service}) => service !== undefined)
-  // The container that created the siblings also stops them as it likes, so only those that should be running are checked.
+  // Sibling containers are started and stopped by another container, not by Compose. A stopped sibling is therefore not
+  // a problem.
   const siblings = containers.filter(
     ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
   )

@@ -26,11 +26,11 @@ export const dns: CheckKind = {
       const found = await (address?.includes(':') ? resolver.resolve6(name) : resolver.resolve4(name))
       return address === undefined || found.includes(address)
         ? undefined
-        : `${name} has the address ${found.join(', ')}`
+        : `${name} resolves to ${found.join(', ')} instead of ${address}`
     } catch (error) {
       const {code} = error as NodeJS.ErrnoException
       return code === 'ERR_INVALID_IP_ADDRESS'
-        ? `${CANNOT_CHECK}server must be an IP address, not ${server}`
+        ? `${CANNOT_CHECK}the DNS server must be an IP address, not ${server}`
         : `${name} ${words(error as Error)}`
     }
   },

@@ -2,7 +2,10 @@ import type {Autopilot} from '../autopilot.js'
 import {CANNOT_CHECK, type HealthCheck} from '../settings/health-check.js'
 import type {CheckKind, Problem} from './kind.js'
 
-/** The built-in check of a guest whose hypervisor is asked through its driver, which the checks may not import. */
+/**
+ * The built-in health check that asks a hypervisor whether a guest is running. The query is passed in as a function,
+ * because checks must not import hypervisor drivers.
+ */
 export interface GuestCheck {
   readonly type: 'guest'
   readonly guest: string

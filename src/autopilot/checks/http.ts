@@ -57,7 +57,7 @@ async function find(check: HttpCheck, {signal}: CheckMeans): Promise<Problem> {
   const original = chain.url
   const describe = (problem: Problem): Problem => {
     const {host, pathname, protocol} = chain.url
-    // The query may hold a token.
+    // Omit the URL's query string from the message, because it may contain a token.
     const target = `${protocol}//${host}${pathname}`.slice(0, 200)
     const subject = chain.url === original ? host : `${original.host} redirects to ${target}, which`
     return problem && `${subject} ${problem}`
@@ -111,7 +111,7 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
     return words(error as Error)
   }
 
-  if (contains !== undefined && !text.includes(contains)) return `answers without "${contains}"`
+  if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`
   return json === undefined ? undefined : jsonProblem(text, json)
 }
 
@@ -120,7 +120,7 @@ function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): Prob
   try {
     document = JSON.parse(text)
   } catch {
-    return 'does not answer with JSON'
+    return 'did not return JSON'
   }
 
   for (const [path, value] of Object.entries(wanted)) {
@@ -133,13 +133,16 @@ function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): Prob
             : undefined,
         document,
       )
-    if (found !== value) return `answers with ${path}: ${shown(found)}`.slice(0, 200)
+    if (found !== value) return `returned the unexpected JSON value ${path}: ${shown(found)}`.slice(0, 200)
   }
 
   return undefined
 }
 
-/** Lists and objects are not written out, because they may be too deep for that. */
+/**
+ * Formats a JSON value for an error message. Arrays and objects are only named, because deep nesting would overflow
+ * `JSON.stringify`.
+ */
 function shown(value: unknown): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'nothing'
   return Array.isArray(value) ? 'a list' : 'an object'
@@ -154,7 +157,7 @@ function inside(check: HttpCheck): InsideCheck {
   const accepted = expected === undefined ? '1??|2??|3??' : [expected].flat().join('|')
   const body = [
     ...(contains === undefined ? [] : [contains]),
-    // Expected JSON values are searched for as text, because a shell cannot parse JSON.
+    // Search the response for the expected JSON values as plain text, because a shell cannot parse JSON.
     ...Object.entries(json ?? {}).map(([path, value]) => `"${path.split('.').at(-1)}":${JSON.stringify(value)}`),
   ]
   const wanted = body.map(
@@ -179,7 +182,10 @@ function inside(check: HttpCheck): InsideCheck {
   }
 }
 
-/** Shell lines that request the URL from the guest itself and set `$answer` and `$status`. Redirects work as in `find`. */
+/**
+ * Returns shell lines that request the URL from inside a guest, and set `$answer` and `$status`. They follow redirects
+ * like the normal HTTP check.
+ */
 function curlScript(check: HttpCheck): string[] {
   const {hostname} = new URL(check.url)
   const curl = shellLine([
@@ -189,7 +195,7 @@ function curlScript(check: HttpCheck): string[] {
     '--globoff',
     '--max-time',
     String(Math.ceil(check.timeoutMs / 1000)),
-    // The certificate contains the real host name, so only the connection is diverted.
+    // Connect to 127.0.0.1, but keep the URL's host name, so that the TLS certificate still matches.
     '--connect-to',
     '::127.0.0.1:',
     '--noproxy',

@@ -5,73 +5,94 @@ import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from '../settings/health-check.js'
 import type {Report} from './reports.js'
 
-/** Description of what is wrong; undefined if the check succeeded. */
+/** The reason why a health check failed, or undefined if it passed. */
 export type Problem = string | undefined
 
-/** A check that runs inside a guest. It succeeds without output, or prints the problem. */
+/**
+ * A health check that runs as a script inside a guest. The script prints nothing if the check passes, and the problem
+ * otherwise.
+ */
 export interface InsideCheck {
   readonly name: string
-  /** Script for `sh`. */
+  /** The script, in POSIX `sh` syntax. */
   readonly script: string
 }
 
-/** The state of something that can fail while its service still works, such as a disk. */
+/** The health of a component, such as a disk, that can fail while its service keeps working. */
 export interface ComponentResult {
   readonly name: string
   readonly problem?: Problem
-  /** True if there is no new result, so that the previous state stays. */
+  /** True if the component has no new result yet, so that it keeps its previous state. */
   readonly isPending?: boolean
 }
 
-/** What a check can use of the service that it belongs to. */
+/** The properties of a service that its health checks can use as defaults. */
 export interface CheckedService {
   readonly name: string
-  /** Parses the setting `host`. Default: the host of the service. */
+  /** Parses the `host` setting of a health check. Default: the host of the service. */
   hostOf(host: string | undefined): {readonly host?: RemoteHost}
-  /** Returns the plugin that the settings name. Default: that of the service. */
+  /** Returns the plugin that a health check's settings name. Default: the plugin of the service. */
   pluginOf(settings: object): Plugin
 }
 
 export interface CheckMeans {
-  /** Programs that are killed when the time of the check is up. */
+  /** Runs external programs, and kills them when the health check times out. */
   readonly programs: Programs
   readonly signal: AbortSignal
-  /** Lets the checks of guests share the login to their hypervisor. */
+  /** Lets the health checks of several guests share one login to their hypervisor. */
   readonly autopilot?: Autopilot | undefined
-  /** Returns the last report of a script about a service. */
+  /** Returns the last report that a user's script sent to the push URL of a service. */
   lastReport(service: string): Report
 }
 
-/** Settings of a check in the autopilot file. */
+/** The schemas of a health check's settings in the config file. */
 export type CheckSettings = Readonly<Record<string, z.ZodMiniType>>
 
-/** A health check with the settings of its kind. */
+/** A health check together with the settings that are specific to its type. */
 export type CheckWith<S extends CheckSettings> = HealthCheck & {readonly [K in keyof S]: z.output<S[K]>}
 
-/** One way to find out whether a service works, e.g. a request. Each kind has its own file with all that differs between them. */
+/** A type of health check, such as `http` or `ping`. Each type is implemented in its own source file. */
 export interface CheckKind {
-  /** The `type` of the check in the autopilot file. */
+  /** The `type` of the health check in the config file. */
   readonly type: string
-  /** Explains the type in editors and in the reference. */
+  /** Describes the check type in the JSON Schema and in the configuration reference. */
   readonly description: string
-  /** Other types in the autopilot file that mean the same. */
+  /** Aliases for the check's `type` in the config file. */
   readonly otherTypes?: readonly string[]
-  /** Absent if the file cannot contain such checks, because they follow from the type of a service. */
+  /** The settings of the check type. Absent for built-in checks, which users cannot list in the config file. */
   readonly settings?: CheckSettings
-  /** Converts the settings of the file, also to those of another kind if the result has a `type`. Default: they are used unchanged. */
+  /**
+   * Converts the settings from the config file to a health check. A `type` in the result switches to that check type.
+   * Default: no conversion.
+   */
   read?(settings: object, service: CheckedService): object
-  /** True if the check starts programs, whose number is limited. */
+  /** True if the health check starts external programs. Only a limited number of such checks run at the same time. */
   readonly usesPrograms?: boolean
-  /** Returns the name or address of the computer that the check connects to. Public ones need an internet connection. */
+  /**
+   * Returns the host that the health check connects to. If the host is public, the check depends on the internet
+   * connection.
+   */
   hostOf?(check: HealthCheck): string
-  /** Returns the server that a check without `hostOf` asks. Each check that uses the network needs one of the two. */
+  /**
+   * Returns the server that the health check queries indirectly, such as a DNS server. Every network check must
+   * implement this method or `hostOf`.
+   */
   serverOf?(check: HealthCheck): string
-  /** Returns the target as shown in the dashboard, without possible secrets: no passwords and queries of URLs, no arguments of commands. */
+  /**
+   * Returns the check's target for display in the dashboard. The result omits URL passwords, query strings and command
+   * arguments, which may be secret.
+   */
   targetOf(check: HealthCheck): string | undefined
-  /** Runs the check. */
+  /** Runs the health check, and returns the problem that it found. */
   find(check: HealthCheck, means: CheckMeans): Promise<Problem>
-  /** Checks the components of the target, each of which gets its own alerts. Returns undefined if they cannot be judged now. */
+  /**
+   * Checks components such as disks, each of which gets its own alerts. Returns undefined if their health is unknown at
+   * the moment.
+   */
   components?(check: HealthCheck, programs: Programs): Promise<readonly ComponentResult[] | undefined>
-  /** Converts the check into one that works inside a guest without a network. Absent if that is impossible. */
+  /**
+   * Converts the health check to a script that runs inside a guest without a network. Absent if the check type does not
+   * support that.
+   */
   inside?(check: HealthCheck): InsideCheck
 }

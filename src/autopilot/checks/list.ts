@@ -12,7 +12,7 @@ import {systemd} from './systemd.js'
 import {tcp} from './tcp.js'
 import {unraid} from './unraid.js'
 
-/** All kinds of health checks, in the order in which they are offered. */
+/** All types of health checks, in the order in which the documentation lists them. */
 export const CHECKS: readonly CheckKind[] = [
   http,
   tcp,

@@ -3,7 +3,7 @@ import {hostName} from '../settings/fields.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import type {CheckKind, CheckWith} from './kind.js'
 
-/** In a container without CAP_NET_RAW, or behind a firewall for what this computer sends. */
+/** Errors that `ping` prints in a container without CAP_NET_RAW, or if a local firewall blocks outgoing packets. */
 const NOT_PERMITTED = /not permitted|permission denied|cap_net_raw/i
 
 const settings = {host: described(hostName, 'Host name or IP address to ping.')}
@@ -24,7 +24,7 @@ export const ping: CheckKind = {
         kind === 'not-supported'
           ? CANNOT_CHECK + message
           : NOT_PERMITTED.test(message)
-            ? `${CANNOT_CHECK}ping is not permitted on this computer; use another type of check, or allow it: setcap cap_net_raw+ep /usr/bin/ping`
+            ? `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping with: setcap cap_net_raw+ep /usr/bin/ping`
             : `${host} does not answer`,
     )
   },

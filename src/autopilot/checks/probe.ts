@@ -9,8 +9,8 @@ export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
 }
 
 /**
- * Runs one health check. Never rejects, because one check must not end the others. Leaves no processes or connections behind, even if
- * the other side does not answer.
+ * Runs one health check. Never throws, so that a broken check cannot abort other checks. On a timeout, the check's
+ * processes and connections are closed.
  */
 export async function probe(
   check: HealthCheck,
@@ -28,7 +28,9 @@ export async function probe(
   })
 }
 
-/** Lets the simulator answer a check that would leave this machine; undefined if the check has to run as usual. */
+/**
+ * Asks the simulator for the result of a check on a non-loopback host. Returns undefined if the real check should run.
+ */
 function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
   const kind = kindOf(check)
   const host = kind.hostOf?.(check) ?? kind.serverOf?.(check)
@@ -44,18 +46,24 @@ function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | un
     )
 }
 
-/** True if a check needs an internet connection, judging by the name or address of its target. */
+/** True if a health check needs an internet connection, based on the name or address of its target. */
 export function isExternal(check: HealthCheck): boolean {
   const host = kindOf(check).hostOf?.(check)
   return host !== undefined && isPublic(host)
 }
 
-/** Converts a health check into one that works inside a guest without a network; undefined if that is impossible. */
+/**
+ * Converts a health check to a script that runs inside a guest without a network. Returns undefined if the check type
+ * does not support that.
+ */
 export function insideCheck(check: HealthCheck): InsideCheck | undefined {
   return kindOf(check).inside?.(check)
 }
 
-/** True if a check can test a restored Compose project: others would see the original. */
+/**
+ * True if a health check can be redirected to a Compose project in a restore test. Other check types would reach the
+ * live project instead.
+ */
 export function isProjectCheck({type}: HealthCheck): boolean {
   return type === 'http' || type === 'tcp'
 }

@@ -15,7 +15,7 @@ const settings = {
 }
 type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonly intervalMs: number}
 
-/** Succeeds if a script has called the address of the check recently, which the page of the service shows. */
+/** A health check that passes if a user's script has requested the service's push URL recently. */
 export const push: CheckKind = {
   type: 'push',
   description:
@@ -28,8 +28,8 @@ export const push: CheckKind = {
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
     const {agoMs, isGood} = lastReport(service)
-    if (!isGood) return 'its script reports a failure'
-    return agoMs > intervalMs ? `no report for ${formatDuration(agoMs / 1000)}` : undefined
+    if (!isGood) return 'a script reported a failure to the push URL'
+    return agoMs > intervalMs ? `no report to the push URL for ${formatDuration(agoMs / 1000)}` : undefined
   },
 }
 

@@ -1,13 +1,13 @@
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 
-/** The last report of a script. */
+/** The last request that a user's script sent to a push URL. */
 export interface Report {
   readonly agoMs: number
   readonly isGood: boolean
 }
 
-/** The reports that scripts send to the addresses of `type: push`. */
+/** Records the requests that users' scripts send to the URLs of `push` health checks. */
 export class Reports {
   constructor(private readonly autopilot: Autopilot) {}
 
@@ -19,7 +19,10 @@ export class Reports {
     })
   }
 
-  /** Returns the last report. Before the first one, and after one from a clock that was ahead, the time counts from now. */
+  /**
+   * Returns the last report for a service. If there is none, or its timestamp is in the future, the waiting time starts
+   * now.
+   */
   last(service: string): Report {
     const {state, timing} = this.autopilot
     const now = timing.now()

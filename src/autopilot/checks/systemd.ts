@@ -19,17 +19,17 @@ export const systemd: CheckKind = {
   }),
 }
 
-/** Returns a check whether a unit is active. */
+/** Returns a health check that passes while a systemd unit is active. */
 export function unitCheck(unit: string) {
   return {type: command.type, command: ['systemctl', 'is-active', '--', unit], outputs: ['active']}
 }
 
-/** What `systemCheck` prints in a guest with another init system, such as Alpine or OpenWrt. */
+/** The output of `systemCheck` in a guest without systemd, such as Alpine or OpenWrt. */
 export const NO_SYSTEMD = 'no systemd'
 
 /**
- * Checks whether systemd reports failed units.
- * @param usual lines of `FAILED_UNITS` in the original, which do not count
+ * Returns a check that fails if systemd reports failed units in a restored guest.
+ * @param usual failed units to ignore, because they also fail in the original guest
  */
 export function systemCheck(usual: readonly string[] = []): InsideCheck {
   const others = usual.length === 0 ? '' : ` | grep -vxF ${usual.map((line) => `-e ${shellWord(line)}`).join(' ')}`

@@ -33,7 +33,8 @@ export const tcp: CheckKind = {
     const hex = port.toString(16).toUpperCase().padStart(4, '0')
     return {
       name: `port ${port}`,
-      // Looks for a listening socket (state 0A) in /proc/net, which exists on every Linux system without further programs.
+      // Search /proc/net for a listening socket (state 0A). Unlike `ss` or `netstat`, /proc/net exists on every Linux
+      // system.
       script: `grep -qsE '^ *[0-9]+: [0-9A-F]+:${hex} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo nothing listens there`,
     }
   },

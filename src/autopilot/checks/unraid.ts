@@ -32,14 +32,17 @@ export const unraid: CheckKind = {
   components: ({host}: ServerCheck, programs) => readServerState(host, programs).map(componentsOf).unwrapOr(undefined),
 }
 
-/** Says why the array is not available, with the failed disks that may keep it from starting. */
+/** Returns the problem if the Unraid array is not started. The text includes failed disks, which may be the reason. */
 export function arrayProblem({array, disks}: ServerState): Problem {
   if (array === 'started') return undefined
   const faults = disks.filter(({status}) => FAULTS.has(status)).map((disk) => diskProblem(disk))
   return [`the array is ${array}`, ...faults].join('; ')
 }
 
-/** Judges the disks and the last parity check. A stopped array reports no errors, which must not count as a recovery. */
+/**
+ * Returns the health of each Unraid disk and of the last parity check. Returns undefined for a stopped array, which
+ * hides disk errors and would look like a recovery.
+ */
 export function componentsOf({array, disks, parityCheck}: ServerState): ComponentResult[] | undefined {
   if (array !== 'started') return undefined
   const results = disks.map((disk) => ({name: disk.slot, problem: diskProblem(disk)}))
@@ -55,11 +58,13 @@ function diskProblem({errors, fsStatus = '', id, slot, status}: Disk): Problem {
   return status === 'DISK_OK' ? undefined : `${CANNOT_CHECK}${disk} has the unknown status "${status}"`
 }
 
-/** Only a check that has run to its end without errors shows that the parity is correct again. */
+/**
+ * Returns the health of the Unraid parity. Only a parity check that completes without errors clears an earlier problem.
+ */
 function parityResult({errors, state}: ParityCheck): ComponentResult {
   const name = 'parity check'
   if (state === 'running' || state === 'never') return {name, isPending: true}
   if (errors > 0) return {name, problem: `the last parity check found ${counted(errors, 'error')}`}
-  if (state === 'failed') return {name, problem: 'the last parity check failed before its end'}
+  if (state === 'failed') return {name, problem: 'the last parity check failed before it finished'}
   return {name, isPending: state === 'cancelled'}
 }

@@ -16,31 +16,34 @@ import {StateOutage} from './state-outage.js'
 import {DaemonRuns, type AskedWork, type Work} from './runs.js'
 
 const DELIVERY_MS = 15_000
-/** Interval at which a daemon whose state is in memory tries the database file again. */
+/** How often the daemon tries to reopen its state database after it had to fall back to memory. */
 const RECONNECT_MS = 15_000
-/** Interval of the checks whether the backups still exist. */
+/** How often the daemon scans the destinations to confirm that the backups still exist. */
 const SCAN_MS = 15 * 60_000
-/** Interval at which new backups are looked for, to copy them. */
+/** How often the daemon checks for new backups that need to be copied. */
 const COPY_MS = 60_000
 const LEAST_PAUSE_MS = 500
-/** Maximum age of cached cluster values as a fraction of the interval, so that they are read again in each interval. */
+/**
+ * Maximum age of cached cluster data, as a fraction of the health check interval. A value below 1 makes every round
+ * read fresh data.
+ */
 const ALMOST = 0.9
-/** The clock is read at least this often, because it may be changed, or the computer suspended. */
+/** The scheduler wakes at least this often, because the system clock can change and the machine can be suspended. */
 const MAX_SLEEP_MS = 30_000
-/** Interval at which missed work, and that of killed processes, is tried again. */
+/** How often the daemon retries missed jobs and resumes the runs of killed processes. */
 const AGAIN_MS = 5 * 60_000
-/** Interval at which the daemon looks for changed settings. */
+/** How often the daemon checks whether its config file has changed. */
 const CHANGED_MS = 15_000
 
-/** Backs up, updates and checks services on their schedules until it is stopped. */
+/** Backs up, updates and monitors services on their schedules until the daemon is stopped. */
 export class Daemon {
   private readonly runs: DaemonRuns
   private readonly started = new Set<Promise<void>>()
   private readonly outage: StateOutage
 
   /**
-   * @param log writes a line to the log of the system
-   * @param changed returns the autopilot with its new settings if they have changed
+   * @param log writes a line to the daemon's log
+   * @param changed returns an autopilot with the new settings if the config file has changed
    */
   constructor(
     private readonly autopilot: Autopilot,
@@ -56,14 +59,17 @@ export class Daemon {
   }
 
   /**
-   * Starts a run in the background, and returns its id.
-   * @param names names of services; if empty, all that have a backup or updates
+   * Starts a run in the background, and returns its ID. Fails with the same kinds as `DaemonRuns.plan`.
+   * @param names the services to run on; if empty, all services with backups or updates enabled
    */
   start(kind: string, names: readonly string[], signal: AbortSignal): Result<string, Failure> {
     return this.runs.plan(kind, names).map((planned) => this.follow(planned, signal))
   }
 
-  /** Restores a service in the background, and returns the run. */
+  /**
+   * Restores a service in the background, and returns the run ID. Fails with `locked` if the service is busy or a
+   * deployment has paused the daemon.
+   */
   restore(service: ServiceSettings, order: RestoreOrder, signal: AbortSignal): Result<string, Failure> {
     return this.runs.restore(service, order).map((planned) => this.follow(planned, signal))
   }
@@ -74,7 +80,7 @@ export class Daemon {
       const {health} = this.autopilot
       const former = new AbortController()
       const current = AbortSignal.any([signal, former.signal])
-      // Each service is checked at its own time, and all wait for this signal.
+      // Every service has its own timer that listens to this signal, so lift Node's limit on listeners.
       setMaxListeners(0, current)
       this.inBackground('daemon', () => this.repeat(current, signal))
       await this.untilChanged(signal)
@@ -85,7 +91,7 @@ export class Daemon {
     while (this.started.size > 0) await Promise.all(this.started)
   }
 
-  /** Waits for changed settings, and puts them in force. */
+  /** Waits until the config file changes, and then applies the new settings. */
   private async untilChanged(signal: AbortSignal): Promise<void> {
     const {timing} = this.autopilot
     let next: Autopilot | undefined
@@ -101,9 +107,9 @@ export class Daemon {
   }
 
   /**
-   * Repeats all checks and schedules until the settings change.
+   * Runs all periodic checks and scheduled jobs until the settings change.
    * @param current aborted when the settings change
-   * @param signal aborts runs in progress
+   * @param signal aborted when the daemon stops, which also interrupts active runs
    */
   private async repeat(current: AbortSignal, signal: AbortSignal): Promise<void> {
     const {settings} = this.autopilot
@@ -123,7 +129,10 @@ export class Daemon {
     ])
   }
 
-  /** Runs the checks of `doctor`. Two runs at once could take back what the other has reported. */
+  /**
+   * Runs the `doctor` checks periodically. They never overlap, because an older result could close a finding that a
+   * newer result has opened.
+   */
   private examine(signal: AbortSignal): Promise<void> {
     const examination = this.autopilot.part(Examination)
     return this.every(examination.stepMs, signal, async () => {
@@ -133,8 +142,8 @@ export class Daemon {
   }
 
   /**
-   * Checks everything once, then spreads the checks of the services over the interval. Too many checks at the same moment would
-   * delay each other.
+   * Runs all health checks once, and then staggers them across the check interval. Starting all checks at once would
+   * slow them down.
    */
   private async monitor(signal: AbortSignal): Promise<void> {
     const {settings, timing} = this.autopilot
@@ -160,24 +169,26 @@ export class Daemon {
   }
 
   /**
-   * Does each job at its time, whatever others are doing. If a service is busy with another run, its part is made up for
-   * afterwards.
+   * Starts each job on schedule, even while other jobs are running. A service that is busy with another run is retried
+   * later.
    */
   private async scheduled(current: AbortSignal, signal: AbortSignal): Promise<void> {
     const {timing} = this.autopilot
     let again = timing.now() + AGAIN_MS
     while (!current.aborted) {
-      // An update needs a durable record of its rollback point, and a restore test one of its temporary guest.
+      // Without a working state database, run only backups. Updates must record their rollback point, and restore tests
+      // their temporary guest.
       const jobs = this.runs.jobs.filter(({name}) => name === 'backup' || !this.autopilot.state.isTemporary)
       for (const job of jobs) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
       const now = timing.now()
-      // The limit matters if the clock was set back.
+      // The second condition prevents a long pause in retries after the system clock was set back.
       if (now >= again || again > now + AGAIN_MS) {
         again = now + AGAIN_MS
         await this.attempt('resume', async () => this.begin(this.runs.left(false), signal))
       }
 
-      // Jobs that are held back stay due, so their time says nothing about the next attempt.
+      // While jobs are paused, they stay overdue. Sleep for a fixed time then, because waiting for their due time would
+      // busy-loop.
       const isHeldBack = this.autopilot.state.isTemporary || this.runs.checkNotPaused().isErr()
       const untilNextMs = isHeldBack ? RECONNECT_MS : Math.max(1, this.runs.next - now)
       await timing.sleep(Math.min(MAX_SLEEP_MS, untilNextMs), current)
@@ -193,26 +204,29 @@ export class Daemon {
     for (const {name, work} of all) this.inBackground(name, () => work(signal))
   }
 
-  /** Repeats work at a fixed rate. If it takes longer than the interval, the next round waits. Missed rounds are not made up for. */
+  /** Repeats a task at a fixed rate. Rounds never overlap, and rounds that were missed are skipped. */
   private async every(intervalMs: number, signal: AbortSignal, work: () => Promise<unknown>): Promise<void> {
     const {timing} = this.autopilot
     for (let next = timing.now(); !signal.aborted;) {
       if (timing.now() - next >= intervalMs) next = timing.now()
       await this.attempt('daemon', work)
       const now = timing.now()
-      // The limit matters if the clock was set back.
+      // Cap the wait at one interval, in case the system clock was set back.
       next = Math.min(Math.max(next + intervalMs, now), now + intervalMs)
       await timing.sleep(next - now, signal)
     }
   }
 
-  /** Does work in the background. `run` waits for it before it returns, because the state must stay open until then. */
+  /**
+   * Runs a task in the background. The daemon waits for background tasks before it exits, because they need the state
+   * database to stay open.
+   */
   private inBackground(name: string, work: () => Promise<unknown>): void {
     const attempt = this.attempt(name, work).finally(() => this.started.delete(attempt))
     this.started.add(attempt)
   }
 
-  /** Logs errors instead of throwing them, so that one failed job does not end the daemon. */
+  /** Logs errors instead of throwing them, so that one failed job does not stop the daemon. */
   private async attempt(name: string, work: () => Promise<unknown>): Promise<void> {
     try {
       await work()

@@ -4,13 +4,13 @@ import {isPublic} from '../settings/health-check.js'
 import {monitored} from '../settings/monitored.js'
 
 /**
- * Calls the address of the setting `heartbeat` after each round of checks, so that somebody else notices when there are no more
- * rounds.
+ * Requests the `heartbeat` URL after each round of health checks, so that an external monitor notices when the daemon
+ * stops.
  */
 export class Heartbeat {
   readonly #left = new Set<number>()
 
-  /** @param parts number of the parts of a round, which end one by one */
+  /** @param parts the number of batches into which a round of health checks is split */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly parts: number,
@@ -18,13 +18,13 @@ export class Heartbeat {
     this.begin()
   }
 
-  /** Must be called after each part of a round that was completed. */
+  /** Call this after each batch of health checks. The heartbeat is sent once all batches of the round have finished. */
   async after(part: number): Promise<void> {
     this.#left.delete(part)
     if (this.#left.size > 0) return
     this.begin()
     const {heartbeat} = this.autopilot.settings
-    // The certificate of a server at home may be its own.
+    // Accept a self-signed certificate if the heartbeat server is on the local network.
     const trust = {isOpen: heartbeat !== undefined && !isPublic(new URL(heartbeat).hostname)}
     const sent = heartbeat && (await ask(addressFor(heartbeat, this.isGood()), {method: 'GET', trust}))
     this.autopilot.heartbeatProblem = sent && sent.isErr() ? sent.error.message : ''
@@ -41,7 +41,10 @@ export class Heartbeat {
   }
 }
 
-/** Returns the address for a good or a bad round, in the form of Healthchecks or, if it has a `status`, of Uptime Kuma. */
+/**
+ * Returns the heartbeat URL that signals success or failure. A failure sets `status=down` for Uptime Kuma, and appends
+ * `/fail` for Healthchecks.io.
+ */
 export function addressFor(heartbeat: string, isGood: boolean): string {
   if (isGood) return heartbeat
   const url = new URL(heartbeat)

@@ -9,7 +9,7 @@ import {UpdateRuns} from '../update-runs/updates.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {RunKind} from '../state/state.js'
 
-/** Creates separate services for each run, so that nothing is cached from earlier ones (see `Autopilot.anew`). */
+/** Creates a fresh runner for each kind of run, so that a new run uses no cached data from an earlier run. */
 export function runsOf(autopilot: Autopilot) {
   const now = autopilot.anew()
   return {
@@ -25,7 +25,7 @@ export function runsOf(autopilot: Autopilot) {
 }
 export type Runs = ReturnType<typeof runsOf>
 
-/** How many services each kind works on at the same time. */
+/** How many services each kind of run processes in parallel. */
 export const PARALLEL: Readonly<Record<keyof Runs, number>> = {
   backup: 4,
   copy: 2,
@@ -37,7 +37,7 @@ export const PARALLEL: Readonly<Record<keyof Runs, number>> = {
   update: 1,
 }
 
-/** What users can ask for, and the services that are meant if none is named. */
+/** The kinds of runs that users can request. A function selects the default services for a request that names none. */
 export const ASKED = {
   backup: (service: ServiceSettings) => service.backup,
   update: (service: ServiceSettings) => service.update !== undefined,
@@ -49,8 +49,9 @@ export const ASKED = {
 export const isAsked = (kind: string): kind is keyof typeof ASKED => Object.hasOwn(ASKED, kind)
 
 /**
- * The kinds that are continued after an interruption. Others are left to users: rollbacks delete data that were stored since, a
- * user may be repairing an upgraded node, drills have manual steps, and nobody expects a late start or stop.
+ * The kinds of runs that the daemon resumes after an interruption. The user must resume the others: a late rollback
+ * would discard new data, a node may be under repair, drills have manual steps, and a late start or stop would be a
+ * surprise.
  */
 const CONTINUED = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
 export const isContinued = (kind: RunKind): kind is (typeof CONTINUED)[number] =>

@@ -14,51 +14,56 @@ import type {Run, Step} from '../state/state.js'
 import {ASKED, isAsked, isContinued, PARALLEL, runsOf, type Runs} from './kinds.js'
 import {weeklySummary} from './summary.js'
 
-/** Work that is done on a schedule. */
+/** A job that the daemon runs on a schedule. */
 interface Job {
   readonly name: string
   readonly schedule: string
-  /** If a scheduled time was missed, the job is still done within this time. */
+  /** How long after its scheduled time a missed job may still start. */
   readonly windowMs: number
-  /** Records the work, so that it is not forgotten if this process is killed, and returns a function that does it. */
+  /** Records the job in the state database, so that it survives a crash. Returns the function that runs the job. */
   begin(): (signal: AbortSignal) => Promise<void>
 }
 
-/** Work that is recorded, and has to be done now. */
+/** A recorded run that the daemon should start now. */
 export interface Work {
   readonly name: string
   work(signal: AbortSignal): Promise<void>
 }
 
-/** Work that a user has asked for. */
+/** A run that a user has requested through the dashboard or the API. */
 export interface AskedWork extends Work {
   readonly run: string
 }
 
-/** Interrupted runs that are older are not resumed automatically. */
+/** The daemon resumes an interrupted run only if the run is younger than this. */
 const RESUMED_MS = 86_400_000
-/** After this time without an attempt, users may have changed what a restore would overwrite. */
+/**
+ * The daemon resumes a restore only within this time after the last attempt. Later, the restore could overwrite the
+ * user's newer changes.
+ */
 const RESTORED_MS = 3_600_000
 const RECENT_RUNS = 50
-/** The cluster is exported after the backups. This time matters if they run less often than daily. */
+/**
+ * Daily fallback schedule for exporting the cluster configuration. The export also runs after every scheduled backup.
+ */
 const EXPORT_SCHEDULE = '06:00'
 
-/** The runs that the daemon carries out: those of its schedules, what they have missed, and what users ask for. */
+/** Plans and executes the daemon's runs: scheduled jobs, retries of missed jobs, and runs that users request. */
 export class DaemonRuns {
-  /** Runs on which this process is working. */
+  /** IDs of the runs that this process is executing. */
   private readonly current = new Set<string>()
-  /** Places to which this process is sending copies, which may take days. */
+  /** Names of the destinations that this process is copying backups to. A copy can take days. */
   private readonly copying = new Set<string>()
-  /** The next time of each job, and when it was last done. */
+  /** Caches the last and the next run time of each job. */
   private readonly upcoming = new Map<string, {readonly last: number; readonly at: number; readonly schedule: string}>()
 
-  /** @param log writes a line to the log of the system */
+  /** @param log writes a line to the daemon's log */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,
   ) {}
 
-  /** The jobs of the present settings. */
+  /** The scheduled jobs that the current settings define. */
   get jobs(): readonly Job[] {
     const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = this.autopilot.settings
     const saved = services.filter((service) => service.backup)
@@ -122,19 +127,23 @@ export class DaemonRuns {
     return {name: 'summary', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
   }
 
-  /** Fails with `locked` while a deployment waits for the running jobs. Jobs that become due meanwhile start afterwards. */
+  /**
+   * Fails with `locked` while `autopilot deploy` has paused the daemon. Jobs that become due during the pause start
+   * afterwards.
+   */
   checkNotPaused(): Result<void, Failure> {
     return checkNotPaused(this.autopilot.installation.stateFolder, this.autopilot.timing.now())
   }
 
-  /** Returns the next time of a schedule, in ms since 1970. */
+  /** The time at which the next job is due, in ms since 1970. */
   get next(): number {
     return Math.min(...this.jobs.map(({name}) => this.upcoming.get(name)?.at ?? Number.POSITIVE_INFINITY))
   }
 
   /**
-   * Records a run that a user has asked for.
-   * @param names names of services; if empty, all that have a backup or updates
+   * Records a run that a user has requested. Fails with `usage` for an unknown kind, `not-found` for an unknown
+   * service, `refused` if no service qualifies, and `locked` if the service is busy or the daemon is paused.
+   * @param names the services to run on; if empty, all services with backups or updates enabled
    */
   plan(kind: string, names: readonly string[]): Result<AskedWork, Failure> {
     if (!isAsked(kind))
@@ -145,11 +154,13 @@ export class DaemonRuns {
     const chosen = services.filter((service) =>
       names.length > 0 ? names.includes(service.name) : ASKED[kind]?.(service) === true,
     )
-    if (chosen.length === 0) return fail('refused', `no service has a ${kind}, or none was named`)
+    if (chosen.length === 0) return fail('refused', `cannot start the ${kind}: no service was named, and none has it enabled`)
     return this.ask(kind, chosen, this.goingOn(kind, chosen), () => this.runs()[kind].plan(chosen))
   }
 
-  /** Records a restore that a user has asked for. */
+  /**
+   * Records a restore that a user has requested. Fails with `locked` if the service is busy or the daemon is paused.
+   */
   restore(service: ServiceSettings, order: RestoreOrder): Result<AskedWork, Failure> {
     const {restore} = this.runs()
     const begun = restore.begun(service, order)
@@ -157,7 +168,10 @@ export class DaemonRuns {
     return this.ask('restore', [service], same, () => restore.order(service, order))
   }
 
-  /** @param same the run that does the same now, e.g. because somebody has pressed a button twice */
+  /**
+   * Records a requested run, unless an identical run is already active.
+   * @param same the ID of the identical run, which exists after a double click, for example
+   */
   private ask(
     kind: keyof Runs,
     services: readonly ServiceSettings[],
@@ -187,18 +201,20 @@ export class DaemonRuns {
   }
 
   /**
-   * Begins a job if a scheduled time has passed since it was last done, even if no process was running then. The time is
-   * recorded together with the work, so that only one process does the job.
+   * Starts a job if its scheduled time has passed, even if the daemon was not running at that time. One transaction
+   * records both the time and the run, so that only one process starts the job.
    */
   due({begin, name, schedule, windowMs}: Job): Work[] {
     const {settings, state, timing} = this.autopilot
     if (this.checkNotPaused().isErr()) return []
     return state.transaction(() => {
       const now = timing.now()
-      // Another daemon may have a file of its own.
+      // Include the config file in the job's key, because daemons with different config files may have used this state
+      // database.
       const job = `${name} of ${settings.file}`
       const last = state.lastTime(job)
-      // If the clock was ahead, the recorded time is in the future, and would delay the job.
+      // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
+      // wrong.
       if (last === undefined || last > now) {
         state.setLastTime(job, now)
         return []
@@ -216,24 +232,24 @@ export class DaemonRuns {
   }
 
   /**
-   * Continues the runs of processes that have ended, and makes up for what was missed. `isContinued` tells which.
-   * @param isStart true to continue also what was interrupted on purpose, e.g. by stopping the daemon
+   * Returns the unfinished runs that the daemon should resume: runs of crashed processes, and runs with missed steps.
+   * @param isStart true when the daemon starts, to also resume runs that were interrupted on purpose
    */
   left(isStart: boolean): Work[] {
     const {settings, state, timing} = this.autopilot
-    // A deployment restarts the daemon during its pause.
+    // Ignore the pause at startup, because `autopilot deploy` restarts the daemon while it is paused.
     if (!isStart && this.checkNotPaused().isErr()) return []
     const active = state.activeRuns()
     const {windowMs} = settings.updates
     const open = state.runs(RECENT_RUNS).filter(({endedAt, file = settings.file, id, kind, startedAt}) => {
       if (endedAt !== undefined || file !== settings.file || active.has(id) || this.current.has(id)) return false
       const steps = state.steps(id)
-      // A restore is tried as long as there was an attempt recently.
+      // The age of a restore counts from its last attempt. The age of other runs counts from their start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
       const most = kind === 'restore' ? RESTORED_MS : kind === 'update' && !isStart ? windowMs : RESUMED_MS
       return timing.now() - last < most && (isStart || isLeft(steps, kind === 'restore'))
     })
-    // A service is not backed up before its restore is completed, so restores come first.
+    // Resume restores first, because a service cannot be backed up while its restore is incomplete.
     const isLater = ({kind}: Run): number => (kind === 'restore' ? 0 : 1)
     return open
       .reverse()
@@ -244,8 +260,9 @@ export class DaemonRuns {
   }
 
   /**
-   * Returns the copies that are due, by their place: one that does not answer must not hold up the others.
-   * @param pauseMs time until the next attempt after a failure
+   * Returns one copy run for each destination with due copies, so that an unreachable destination does not delay the
+   * others.
+   * @param pauseMs how long to wait before retrying a failed copy
    */
   copies(pauseMs: number): Work[] {
     if (this.checkNotPaused().isErr()) return []
@@ -264,7 +281,7 @@ export class DaemonRuns {
     return runsOf(this.autopilot)
   }
 
-  /** Carries out the remaining steps of a run. */
+  /** Executes the remaining steps of a run, logs the result and sends the resulting alerts. */
   private async carryOut(kind: keyof Runs, run: string, signal: AbortSignal, isScheduled = true): Promise<void> {
     const {timing} = this.autopilot
     const started = timing.now()
@@ -294,7 +311,7 @@ export class DaemonRuns {
     if (this.checkNotPaused().isErr()) return
     const stored = await storeExport(autopilot, clusterExport)
     const problems = stored.isOk() ? (stored.value.warnings ?? []) : [stored.error.message]
-    for (const problem of problems) this.log(`export of the cluster: ${problem}`)
+    for (const problem of problems) this.log(`cluster configuration export: ${problem}`)
   }
 
   private async lookForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {
@@ -318,8 +335,8 @@ function summary(results: RunResult<object>['results']): string {
 }
 
 /**
- * True if a run has missed something, or its process was killed.
- * @param isRestore also if its result is unknown, because a restore in place has to be completed
+ * True if a run has missed steps or its process was killed, and the user did not stop it.
+ * @param isRestore true to also count steps with an unknown outcome, because an in-place restore must be completed
  */
 function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
   const isStopped = steps.some(({result}) => result?.['kind'] === 'interrupted' || result?.['kind'] === 'terminated')

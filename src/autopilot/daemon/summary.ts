@@ -73,7 +73,7 @@ function restoreTests(tested: readonly ServiceStatus[]): string {
 /** Returns one line for each open problem. Outages and `doctor` findings come first, because they often cause the other problems. */
 function openProblems({state}: Autopilot, services: readonly ServiceStatus[]): string[] {
   const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
-  // The status of a service already includes its own outage.
+  // Skip the outages of services here, because each service's status already reports them.
   const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
   const infrastructure = [...outages, ...state.messages.open('channel')].map(
     ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,

@@ -9,10 +9,10 @@ import {within} from '../../services/operation/within.js'
 import {Service} from '../../services/service.js'
 import type {Autopilot} from '../autopilot.js'
 
-/** The state of the cluster that health checks need. */
+/** The cluster data that health checks need: nodes, guests, storages and quorum. */
 export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
   readonly quorate: boolean
-  /** Available storages. Shared ones are listed once. */
+  /** The available storages. A shared storage is listed once, not once per node. */
   readonly storages: readonly GrowingStorage[]
   /** Unavailable storages of nodes that are online. */
   readonly unavailable: readonly NodeStorage[]
@@ -21,20 +21,21 @@ export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
 export interface GrowingStorage extends NodeStorage {
   /** Days until the storage is full; absent if there is no forecast. */
   readonly daysLeft?: number
-  /** Used space in the last month. */
+  /** The storage's used space over the last month. */
   readonly history?: readonly StoragePoint[]
 }
 
 const HOUR_MS = 3_600_000
-/** Forecasts are made only for storages that are fuller than this. */
+/** Only storages that are fuller than this fraction get a forecast of when they will be full. */
 const LEAST_SHARE = 0.5
 
 export class ClusterHealth extends Service {
   readonly #forecasts = new Map<string, Pick<GrowingStorage, 'daysLeft' | 'history'> & {readonly at: number}>()
 
   /**
-   * Reads the state of the cluster.
-   * @param leastShare read the history only of storages that are fuller than this, 0..1
+   * Reads the nodes, guests, storages and quorum of the cluster. Fails like any API request, such as with `unreachable`
+   * or `authentication`.
+   * @param leastShare read the usage history only for storages that are fuller than this fraction
    */
   read(leastShare = LEAST_SHARE): ResultAsync<ClusterFacts, Failure> {
     return ResultAsync.combine([this.cluster.resources(undefined, 'all'), this.cluster.status()] as const).andThen(
@@ -55,7 +56,9 @@ export class ClusterHealth extends Service {
     )
   }
 
-  /** Adds the history and a forecast to a storage. If its history cannot be read, there is no forecast. */
+  /**
+   * Adds the usage history and a forecast to a storage. If the history cannot be read, the storage gets no forecast.
+   */
   private async withForecast(one: NodeStorage, leastShare: number): Promise<GrowingStorage> {
     const {node, storage, totalBytes = 0, usedBytes = 0} = one
     if (usedBytes < totalBytes * leastShare || totalBytes === 0) return one
@@ -76,11 +79,14 @@ export class ClusterHealth extends Service {
 
 const TIMEOUT_MS = 15_000
 
-/** Reads the state of the cluster with a time limit. Connects on first use. */
+/** Reads the cluster's state with a time limit, and connects to the cluster on first use. */
 export class ClusterWatch {
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** @param leastShare read the history only of storages that are fuller than this, 0..1 */
+  /**
+   * Reads the cluster's state. Fails like `ClusterHealth.read`, and also if the time limit is exceeded.
+   * @param leastShare read the usage history only for storages that are fuller than this fraction
+   */
   read(leastShare?: number): PromiseLike<Result<ClusterFacts, Failure>> {
     const read = async (): Promise<Result<ClusterFacts, Failure>> =>
       (await this.autopilot.cluster()).asyncAndThen((pve) => pve.service(ClusterHealth).read(leastShare))

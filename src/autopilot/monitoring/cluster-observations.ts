@@ -11,7 +11,7 @@ import type {ClusterFacts} from './cluster-health.js'
 
 export const API = monitored('api')
 const QUORUM = monitored('quorum')
-/** A storage that will be full within this number of days is a problem. */
+/** A storage triggers an alert if it is forecast to be full within this number of days. */
 const LEAST_DAYS = 7
 
 /** True for a node or storage that was removed from the cluster. */
@@ -21,7 +21,8 @@ export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: C
   const [node = '', storage] = key.split('/')
   const known = nodes.find((one) => one.node === node)
   if (isNode || (storage !== undefined && known === undefined)) return known === undefined
-  // The storages of a node that is off are not listed.
+  // Proxmox VE does not list the storages of an offline node, so a missing storage counts as removed only if its nodes
+  // are online.
   const isComplete = storage === undefined ? nodes.every(({status}) => status === 'online') : known?.status === 'online'
   return isComplete && ![...storages, ...unavailable].some((one) => storageKey(one) === key)
 }
@@ -101,7 +102,9 @@ function failedTogether(
 
 const storageKey = ({node, shared, storage}: NodeStorage): string => (shared ? storage : `${node}/${storage}`)
 
-/** Share of used memory that is a problem. Without free memory, the kernel of the node kills guests. */
+/**
+ * A node triggers an alert above this fraction of used memory, because its kernel kills guests when memory runs out.
+ */
 const MAX_MEMORY = 0.97
 const MAX_DISK = 0.9
 

@@ -10,8 +10,8 @@ export function hasComponents({checks}: ServiceChecks): boolean {
 }
 
 /**
- * Checks the components of a service, such as the disks of a server. Each has its own state, so that one failure neither hides
- * another nor marks the service as down. If they cannot be read, they keep their states.
+ * Checks the components of a service, such as the disks of a server. Each component has its own health, so one failure
+ * neither hides another nor marks the service as down. Components that cannot be read keep their previous health.
  */
 export async function observeComponents(autopilot: Autopilot, {checks, name}: ServiceChecks): Promise<Observation[]> {
   const {health, programs, timing} = autopilot
@@ -40,7 +40,7 @@ export async function observeComponents(autopilot: Autopilot, {checks, name}: Se
   health.forget(removed.filter(({state}) => state === 'up'))
   return [
     ...results.filter(({isPending}) => !isPending).map((result) => observe(identify(result.name), result.problem)),
-    // Removing a failed component ends its problem.
+    // Report a failed component that has been removed as healthy, so that its alert is resolved.
     ...removed.filter(({state}) => state !== 'up').map((last) => observe(last)),
   ]
 }

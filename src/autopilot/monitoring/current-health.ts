@@ -3,14 +3,14 @@ import type {Health} from '../settings/health.js'
 import {CLUSTER, monitored, serviceOf} from '../settings/monitored.js'
 import type {MonitoringSettings} from '../settings/settings.js'
 
-/** A result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
+/** A health check result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
 const MISSED_CHECKS = 3
 const MIN_LIFETIME_MS = 10 * 60_000
 
 /**
- * Returns the health to show, by name. Nothing is `up` without a current observation. A recorded success becomes `unknown` if
- * the last reading of the cluster did not include it, or if it has expired because no checks run. An expired success is omitted
- * unless it belongs to a service that has checks. Failures stay until a check clears them.
+ * Returns the health to display, by name. An `up` result becomes `unknown` if it has expired, or if the latest cluster
+ * data did not include it. Expired results are omitted unless they belong to a service with health checks. Failures
+ * stay until a check clears them.
  * @param now ms since 1970
  */
 export function currentHealth(
@@ -30,7 +30,8 @@ export function currentHealth(
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))
     const lifetimeMs = Math.max(MIN_LIFETIME_MS, MISSED_CHECKS * (intervalMs + timeoutMs))
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
-    // Each reading of the cluster records the API and everything that it has data for, with the same time.
+    // All results from one cluster query share a timestamp. A result that is older than the API's result was missing
+    // from the latest query.
     if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)
@@ -44,7 +45,9 @@ export function currentHealth(
   return new Map(current.map((health) => [health.name, withComponentProblems(health, current)]))
 }
 
-/** A service with a failed component still works, but its status must not be `ok`. */
+/**
+ * Adds the problems of failed components to their service. The service still works, but its status must not be `ok`.
+ */
 function withComponentProblems(health: Health, all: readonly Health[]): Health {
   if (health.kind !== 'service' || health.problem !== undefined) return health
   const problems = all

@@ -14,28 +14,36 @@ import {guestSelector} from '../settings/settings.js'
 const TIMEOUT_MS = 8000
 const NOT_CHECKED = 'not checked'
 const CONNECTION = 'connection'
-/** SMART values are read less often than everything else, because that wakes sleeping disks. */
+/**
+ * How often SMART data is read. Reading it wakes sleeping disks, so this is less often than the other `doctor` checks.
+ */
 const SMART_MS = 24 * 3_600_000
-/** Length of a step, in intervals of the health checks. The following numbers are steps: by default, five minutes each. */
+/**
+ * Open `doctor` findings are rechecked once per step. A step lasts this many health check intervals, which is five
+ * minutes by default.
+ */
 const STEP_INTERVALS = 5
 const FULL_STEPS = 12
-/** Checks that may send a request for each guest. Their open findings are checked less often. */
+/** The `doctor` checks that may send one request per guest. Their open findings are rechecked less often. */
 const COSTLY: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'snapshots'])
 const COSTLY_STEPS = 4
 
-/** Reports what `homelab doctor` finds, once for each finding. */
+/** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new finding. */
 export class Examination {
   private smartAt = Number.NEGATIVE_INFINITY
   private fullAt = Number.NEGATIVE_INFINITY
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** The interval at which `runDue` must be called, in ms. */
+  /** How often the daemon must call `runDue`, in ms. */
   get stepMs(): number {
     return Math.min(DAY_MS, this.autopilot.settings.monitoring.intervalMs * STEP_INTERVALS)
   }
 
-  /** Runs all checks if that is due, and otherwise only those with open findings, which somebody may be solving. */
+  /**
+   * Runs all `doctor` checks if a full run is due. Otherwise reruns only the checks with open findings, to notice a fix
+   * quickly.
+   */
   async runDue(): Promise<void> {
     const {state, timing} = this.autopilot
     const steps = Math.round(Math.abs(timing.now() - this.fullAt) / this.stepMs)
@@ -47,15 +55,16 @@ export class Examination {
     const open = new Set(state.messages.open('finding').map(({key}) => key.split(' ')[1]))
     const isDue = (check: CheckName): boolean => check !== 'smart' && (!COSTLY.has(check) || steps % COSTLY_STEPS === 0)
     const due = CHECK_NAMES.filter((check) => open.has(check) && isDue(check))
-    // Without these checks, the others would report an unreachable node or storage as their own finding.
+    // Always include the connection and storage checks. Without them, other checks would misreport an unreachable node
+    // or storage.
     const causes: CheckName[] = due.some(needsStorages) ? [CONNECTION, 'storages'] : [CONNECTION]
     if (due.length > 0) await this.run([...due, ...causes, 'permissions'])
   }
 
-  /** Runs checks, and reports what is new and what was solved. */
+  /** Runs `doctor` checks, and queues alerts for new and resolved findings. */
   async run(checks: readonly CheckName[] = CHECK_NAMES): Promise<void> {
     const {installation, state, timing} = this.autopilot
-    // Until all nodes are upgraded, some are older than others, and in maintenance.
+    // Skip the checks during a cluster upgrade, because mixed versions and maintenance mode are expected then.
     if (state.updating().has(ALL_NODES)) return
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return
@@ -65,22 +74,26 @@ export class Examination {
     const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
     const selected = CHECK_NAMES.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
     const found = await doctor.examine(selected)
-    // Without a connection, this is the only finding, and the health checks report it.
+    // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({subject}) => subject === 'server')) return
     const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
-    // A single disk without SMART values must not wake all other disks at every run.
+    // Retry the SMART check early only if it failed entirely. Otherwise one disk without SMART data would keep all
+    // other disks awake.
     const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
     const unchecked = new Set([...failed, ...CHECK_NAMES.filter((name) => !selected.includes(name))])
     state.transaction(() => this.report(found, unchecked))
   }
 
-  /** @param unchecked checks whose findings are unknown now */
+  /**
+   * Queues alerts for new and resolved `doctor` findings.
+   * @param unchecked the checks that did not run or failed, whose open findings must stay open
+   */
   private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
     const all = found.filter((one) => !isMonitored(one)).map((finding) => [idOf(finding), finding] as const)
-    // The most severe of each comes first.
+    // Findings are sorted by severity, so keeping the first finding for each ID keeps the most severe one.
     const current = new Map(all.filter(([id], at) => all.findIndex(([other]) => other === id) === at))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({message}) => message === 'offline')?.subject
@@ -94,7 +107,10 @@ export class Examination {
     }
   }
 
-  /** True for guests that the autopilot backs up, because it reports itself when a backup is missing. */
+  /**
+   * True for a guest that the autopilot backs up. `doctor` can skip such a guest, because the autopilot has its own
+   * alert for missing backups.
+   */
   private isCovered(guest: Guest): boolean {
     return this.autopilot.settings.services.some((service) => {
       if (!service.backup || !isInCluster(service)) return false
@@ -129,7 +145,10 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
 
 const needsStorages = (check: string): boolean => check === 'backups' || check === 'disks'
 
-/** True if a check cannot find what it found before, because a node or a storage does not answer. */
+/**
+ * True if an unreachable node or storage may hide a check's earlier findings, so that they must not be reported as
+ * resolved.
+ */
 function isHidden(check: string, found: readonly Finding[]): boolean {
   return found.some((one) =>
     one.check === CONNECTION
@@ -138,16 +157,25 @@ function isHidden(check: string, found: readonly Finding[]): boolean {
   )
 }
 
-/** True for what the health checks report themselves. */
+/**
+ * True for `doctor` findings that need no alert: those that the health checks already report, and checks that could not
+ * run.
+ */
 function isMonitored({check, message}: Finding): boolean {
   const isHealth = check === 'storages' || message === 'offline' || message.startsWith('no quorum')
   return isHealth || message.startsWith(NOT_CHECKED)
 }
 
-/** Checks with one finding for all guests or nodes, whose number changes. */
+/**
+ * The `doctor` checks that list all affected guests or nodes in one finding. The finding keeps its ID when that list
+ * changes.
+ */
 const COMMON: ReadonlySet<string> = new Set(['backups', 'updates'])
 
-/** Checks with at most one finding for each subject, which can change, e.g. when a certificate expires. */
+/**
+ * The `doctor` checks with at most one finding per subject. The finding keeps its ID when its message changes, as when
+ * a certificate expires.
+ */
 const SINGLE: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 
 function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'subject'>): string {
@@ -156,7 +184,10 @@ function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'su
     : `${check} ${COMMON.has(check) ? 'all' : subject}: ${withoutNumbers(message)}`
 }
 
-/** True if a finding was reported with this name, and concerns nothing new. */
+/**
+ * True if an open alert with this name already covers the finding: the message is the same, and no new guest or node is
+ * affected.
+ */
 function isSame(name: string | undefined, subject: string, message: string): boolean {
   if (name === undefined) return false
   const [known = ''] = name.split(': ', 1)
@@ -165,7 +196,9 @@ function isSame(name: string | undefined, subject: string, message: string): boo
   return withoutNumbers(before) === withoutNumbers(message) && subject.split(', ').every((one) => names.includes(one))
 }
 
-/** Returns what stays the same while numbers change, e.g. the days until a certificate expires. */
+/**
+ * Replaces the numbers in a message, so that a countdown such as "expires in 9 days" does not look like a new finding.
+ */
 function withoutNumbers(message: string): string {
   return message.replaceAll(/\b\d+ (\w+)s\b/g, '$1').replaceAll(/\d+[dhms]?(?: \d+[dhms])*/g, '#')
 }

@@ -1,8 +1,8 @@
 const DAY_SECONDS = 86_400
-/** Minimum number of days for a forecast. */
+/** A storage forecast needs usage data from at least this many days. */
 const LEAST_DAYS = 4
 
-/** Used space of a storage at a time. */
+/** One sample of a storage's used space. */
 export interface StoragePoint {
   /** Time in seconds since 1970. */
   readonly time: number
@@ -10,13 +10,12 @@ export interface StoragePoint {
 }
 
 /**
- * Returns the days until a storage is full at its usual growth; undefined if it does not grow. The usual growth is the median
- * over all pairs of days, so that single events do not matter, such as a guest that was moved there or the deletion of old
- * backups.
+ * Returns the days until a storage is full, or undefined if its usage is not growing. The growth rate is the median
+ * over all pairs of days, so that one-time events such as a guest migration do not distort the forecast.
  */
 export function daysUntilFull(points: readonly StoragePoint[], totalBytes: number): number | undefined {
   const days = new Map<number, number>()
-  // Only the last value of each day is used.
+  // Keep only the last usage sample of each day.
   for (const {time, usedBytes} of [...points].sort((a, b) => a.time - b.time))
     days.set(Math.floor(time / DAY_SECONDS), usedBytes)
   const known = [...days]

@@ -5,14 +5,14 @@ import type {ServiceChecks} from '../settings/settings.js'
 
 export interface HealthRow {
   readonly name: string
-  /** `warning` is for storages that are almost full. */
+  /** The health state. `warning` means that a storage, folder or node is running out of space. */
   readonly state: HealthState | 'warning'
   readonly problem?: string
   /** Name of the failed dependency that caused the problem. */
   readonly cause?: string
   readonly since: string
   readonly responseMs?: number
-  /** Share of successful checks in the last 30 days, 0..1. */
+  /** The fraction of health checks that passed in the last 30 days, from 0 to 1. */
   readonly uptime?: number
 }
 
@@ -26,7 +26,7 @@ const ORDER: readonly HealthRow['state'][] = [
   'up',
 ]
 
-/** Returns the results as rows, with failures first. */
+/** Converts health check results to table rows, with failures first. */
 export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<string, number>): HealthRow[] {
   return checked
     .map(({cause, kind, name, problem, responseMs, since, state}): HealthRow => ({
@@ -38,7 +38,7 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
 }
 
-/** Returns the results of these services, and of everything that caused their failures. */
+/** Returns the health check results of the given services, and of the dependencies that caused their failures. */
 export function resultsAbout(services: readonly ServiceChecks[], checked: readonly Health[]): Health[] {
   const names = new Set(services.map(({name}) => name))
   const about = checked.filter((result) => names.has(serviceOf(result) ?? ''))

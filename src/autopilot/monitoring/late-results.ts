@@ -5,11 +5,17 @@ import {fanOut} from '../../services/operation/fan-out.js'
 
 const PARALLEL = 64
 
-/** Runs checks at the same time. One that takes long does not hold up the others: its result is returned by a later call. */
+/**
+ * Runs health checks in parallel. A slow check does not delay the others: it keeps running, and a later call returns
+ * its result.
+ */
 export class LateResults<R> {
   readonly #running = new Map<string, Promise<R>>()
 
-  /** @param patienceMs time to wait for results; infinity to wait for all, which are then new */
+  /**
+   * Runs the check for each item, and returns the results that are ready in time.
+   * @param patienceMs how long to wait for results; `Infinity` starts every check afresh and waits for all of them
+   */
   async of<T extends {readonly name: string}>(
     items: readonly T[],
     check: (item: T) => Promise<R>,

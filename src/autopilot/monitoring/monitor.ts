@@ -40,24 +40,24 @@ const UNTIL_OFF_MS = 10 * 60_000
 interface Look {
   /** Maximum age of cached results for the cluster and the internet connection. */
   readonly maxAgeMs: number
-  /** Also check nodes and storages. */
+  /** True to also check nodes and storages. */
   readonly withCluster: boolean
-  /** Time after which slow checks are left to the next round. */
+  /** How long to wait for slow health checks. The next round collects their results. */
   readonly patienceMs: number
 }
 
 const FRESH = {maxAgeMs: 0, withCluster: false} as const
 
-/** State of the cluster and the internet connection, which is read before services are checked. */
+/** The state of the cluster and of the internet connection. Both are read before the services are checked. */
 interface Surroundings {
-  /** Why the internet connection does not work; absent if it works. */
+  /** The reason why the internet connection is down. Absent if the connection works. */
   readonly offline?: string
   readonly cluster?: Result<ClusterFacts, Failure>
-  /** When the state of the cluster was read. */
+  /** When the cluster's state was read, in ms since 1970. */
   readonly clusterAt?: number
 }
 
-/** Checks services and their dependencies, and reports failures and recoveries. */
+/** Runs the health checks of services and their dependencies, and queues alerts for outages and recoveries. */
 export class Monitor {
   private readonly results = new LateResults<Observation>()
   private readonly outside = new LateResults<Observation>()
@@ -71,11 +71,11 @@ export class Monitor {
   }
 
   /**
-   * Checks services, and records the results together with their notifications.
-   * @param repeat repeat failed checks until it is certain whether a service is down; otherwise, later checks decide, and
-   * results that change nothing are written in batches (see `HealthRecords.add`)
+   * Runs health checks, and records their results and alerts in one transaction.
+   * @param repeat true to repeat failed checks until the failure threshold is reached; false to leave that to later
+   * rounds and to batch database writes
    * @param maxAgeMs maximum age of cached results for the cluster and the internet connection
-   * @param withCluster also check nodes and storages
+   * @param withCluster true to also check nodes and storages
    */
   async check(
     services: readonly ServiceChecks[],
@@ -96,9 +96,9 @@ export class Monitor {
       if (round > 0) await timing.sleep(RETRY_MS, signal)
       const patienceMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
       const all = await this.observe(services, {only: open, maxAgeMs, withCluster, patienceMs})
-      // Checks that were interrupted have no valid result.
+      // Discard the results of interrupted health checks.
       if (signal.aborted) break
-      // The last results are read again, because other processes may have recorded new ones.
+      // Read the recorded results again, because another process may have written newer ones.
       const known = newest(records.last(), checked.values())
       const observed = repeat ? all : all.filter((one) => !this.isSameFailure(one, known.get(one.name)))
       const judged = judge(observed, known, this.rules(), timing.now())
@@ -116,15 +116,15 @@ export class Monitor {
   }
 
   /**
-   * True if a failure was seen just before. What many services need is checked again with each of them that fails, and would soon
-   * count as down.
+   * True if the same failure was already counted in this interval. A shared dependency is rechecked for every failing
+   * service, and would otherwise reach the failure threshold within seconds.
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
     return problem !== undefined && last?.state === 'failing' && Math.abs(at - last.checkedAt) < intervalMs / 2
   }
 
-  /** Records results, and reports changes that no other process has recorded since. */
+  /** Records health check results, and queues alerts for state changes that no other process has already recorded. */
   private record(checked: ReadonlyMap<string, Health>, changes: readonly HealthChange[], mayWait: boolean): void {
     const {health: records, state, timing} = this.autopilot
     const recorded = records.last()
@@ -137,13 +137,15 @@ export class Monitor {
         outbox.queue(alertFor(change, result))
     }
 
-    // A run may have reported what was away only between two checks.
+    // Also resolve outages that only a backup or update run noticed, because they began and ended between two health
+    // checks.
     const open = new Set(state.messages.open('health').map(({name}) => name))
     const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
     for (const {checkedAt, name, state: is} of fresh) {
       if (is !== 'up') continue
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-      // What was muted because it would be off has had the time for that.
+      // End an open-ended mute if the service is still healthy long after it was muted, because the expected downtime
+      // never came.
       state.messages.endMute(name, checkedAt - UNTIL_OFF_MS - failureThreshold * intervalMs)
     }
   }
@@ -162,15 +164,16 @@ export class Monitor {
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
       ...thresholds,
-      // While a node is upgraded, its run has locked it by the name that it has here.
+      // A node upgrade locks the node under its monitored name, such as `node pve1`, so the node counts as in
+      // maintenance.
       inMaintenance: (one) =>
         windows.some(({services}) => services?.some((name) => name === one.name || isAbout(one, name)) ?? true),
     }
   }
 
   /**
-   * Checks services and their surroundings.
-   * @param only what is still uncertain; by default, everything is checked
+   * Checks services, the cluster and the internet connection.
+   * @param only the subjects to check; default: all
    */
   private async observe(
     services: readonly ServiceChecks[],
@@ -178,7 +181,7 @@ export class Monitor {
   ): Promise<Observation[]> {
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
-    // A new failure may be caused by something whose cached result is outdated, so both are checked again.
+    // A new failure may come from a dependency whose cached result is outdated, so recheck both without the cache.
     const {health, settings} = this.autopilot
     const known = health.last()
     const isNew = ({name, problem}: Observation): boolean =>
@@ -227,7 +230,8 @@ export class Monitor {
         await this.components.of(composite, (service) => observeComponents(this.autopilot, service), patienceMs)
       ).flat(),
     ]
-    // A failure that depends on the internet connection may mean that it was lost after it was checked.
+    // If an external check failed although the internet connection was up, test the connection again: it may just have
+    // dropped.
     const isSuspicious =
       offline === undefined && observed.some(({dependsOn}) => dependsOn.some(({kind}) => kind === 'internet'))
     const problem = isSuspicious ? (await this.uplink.get(0)).value : offline
@@ -235,12 +239,13 @@ export class Monitor {
     const uplink: Observation = {...UPLINK, event: DOWN, dependsOn: [], at, ...defined({problem})}
     return [
       ...observed,
-      // A cached result must not be counted again.
+      // Report only fresh results, so that a cached failure does not count twice towards the failure threshold.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? this.clusterNews(clusterFound.value, clusterFound.at) : []),
       ...(await this.folder()),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
-      // A wrong address would not be noticed elsewhere, because others miss a heartbeat only after the first one.
+      // Monitor the heartbeat URL itself. An external monitor that has never received a heartbeat would not notice a
+      // mistyped URL.
       ...this.own('heartbeat', '', 'service_down', this.autopilot.heartbeatProblem).map((one) => ({
         ...one,
         dependsOn: [UPLINK],
@@ -248,14 +253,20 @@ export class Monitor {
     ]
   }
 
-  /** Returns what the state of the cluster says. Nodes and storages that were removed from it are forgotten. */
+  /**
+   * Converts the cluster's state to health check results. Deletes the records of nodes and storages that were removed
+   * from the cluster.
+   */
   private clusterNews(cluster: Result<ClusterFacts, Failure>, at: number): Observation[] {
     const {health} = this.autopilot
     if (cluster.isOk()) health.forget([...health.last().values()].filter((one) => isGone(one, cluster.value)))
     return clusterObservations(cluster, health.last(), at).map((one) => ({...one, at}))
   }
 
-  /** Looks whether the next backups fit into their folder. It is mentioned only if they do not, or did not before. */
+  /**
+   * Checks that the backup folder has space for the next backups. Returns no result if the folder has never had a
+   * problem.
+   */
   private async folder(): Promise<Observation[]> {
     const {catalog, health, settings, timing} = this.autopilot
     const {backend, root} = settings.backup
@@ -273,7 +284,10 @@ export class Monitor {
       : [{...folder, event: 'disk_space_warning', dependsOn: [], at: timing.now(), ...defined({problem})}]
   }
 
-  /** Says what this process knows of itself. It is mentioned only if it is a problem, or was one before. */
+  /**
+   * Converts a problem of the daemon itself, such as an invalid config file, to a health check result. Returns no
+   * result if there has never been a problem.
+   */
   private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot
     const one = monitored(kind, key)
@@ -286,7 +300,7 @@ export class Monitor {
     const place = guest && around.cluster && placeOf(guest, name, around.cluster)
     const needed = [...dependsOn.map((one) => monitored('service', one)), ...(place?.dependsOn ?? [])]
     const service = {...monitored('service', name), event: DOWN} as const
-    // If the cluster does not answer, the state of the guest is unknown, and the other checks decide.
+    // If the cluster is unreachable, the guest's state is unknown, so the service's other health checks decide.
     const isKnown = around.cluster?.isOk() === true || checks.length === 0
     const {clusterAt: at = this.autopilot.timing.now()} = around
     if (place?.problem !== undefined && isKnown) return {...service, dependsOn: needed, at, problem: place.problem}
@@ -311,14 +325,14 @@ export class Monitor {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
     const started = timing.now()
-    // Without an internet connection, external checks are skipped: they would fail anyway, but only after their time limit.
+    // Skip external checks while the internet connection is down, because each would only wait for its timeout.
     const problems = await Promise.all(
       checks.map(async (check) =>
         offline !== undefined && isExternal(check) ? `no ${UPLINK.name}` : checker.probe(check),
       ),
     )
     const failed = checks.filter((_, at) => problems[at] !== undefined)
-    // Failures of local checks are reported first, because the internet connection did not cause them.
+    // Prefer to report a failed local check, because an internet outage cannot explain that failure.
     const certain = failed.filter((check) => problems[checks.indexOf(check)]?.startsWith(CANNOT_CHECK) !== true)
     const first = certain.find((check) => !isExternal(check)) ?? certain[0] ?? failed[0]
     if (first === undefined)
@@ -330,7 +344,7 @@ export class Monitor {
     }
   }
 
-  /** Returns why the internet connection does not work. One successful check is enough to know that it works. */
+  /** Returns the reason why the internet connection is down, or undefined as soon as any uplink server responds. */
   private offline(): Promise<string | undefined> {
     const {uplink} = this.autopilot.settings.monitoring
     let left = uplink.length
@@ -341,7 +355,7 @@ export class Monitor {
           .part(Checker)
           .probe(check)
           .then((problem) => {
-            // A check that cannot run, e.g. with a simulator, is no evidence of an outage.
+            // An uplink check that cannot run, as with the simulator, is no evidence of an internet outage.
             if (problem === undefined || problem.startsWith(CANNOT_CHECK)) resolve(undefined)
             else if (--left === 0) resolve(problem)
           })
@@ -358,21 +372,21 @@ function alertFor({event, name, since, text: body}: HealthChange, subject: Monit
   return event === DOWN && subject.kind === 'component' ? {...alert, title: 'needs attention'} : alert
 }
 
-/** Adds results to those that are known, unless they are older. */
+/** Merges new health check results into the known results, and keeps the newer result for each name. */
 function newest(known: ReadonlyMap<string, Health>, results: Iterable<Health>): Map<string, Health> {
   const all = new Map(known)
   for (const one of results) if (!isOlder(one.checkedAt, all.get(one.name), one.checkedAt)) all.set(one.name, one)
   return all
 }
 
-/** Chosen things by name. */
+/** A selection of monitored services, nodes and storages, by name. */
 type Chosen = ReadonlyMap<string, Monitored>
 
 const byName = (chosen: readonly Monitored[]): Chosen => new Map(chosen.map((one) => [one.name, one]))
 
 const isAbout = (one: Monitored, service: string): boolean => serviceOf(one) === service
 
-/** Caches a result that several checks need. */
+/** Caches a result that several health checks share, such as the cluster's state. */
 class Memory<T> {
   #last: {readonly at: number; readonly value: PromiseLike<T>} | undefined
 
@@ -396,7 +410,7 @@ export function withDependencies(
   all: readonly ServiceChecks[],
 ): readonly ServiceChecks[] {
   const names = new Set(chosen.map(({name}) => name))
-  // The loop also visits names that are added to the set while it runs.
+  // A `Set` iterator also visits names that are added during the loop, so this collects indirect dependencies too.
   for (const name of names)
     for (const needed of all.find((one) => one.name === name)?.dependsOn ?? []) names.add(needed)
   return all.filter(({name}) => names.has(name))
@@ -404,7 +418,7 @@ export function withDependencies(
 
 const DOWN = 'service_down'
 
-/** Returns the node of a guest, and the problem if the guest does not run. */
+/** Returns the node that a guest depends on, and a problem if the guest is not running. */
 function placeOf(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,
@@ -422,8 +436,8 @@ function placeOf(
           : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
       }),
       ({message}) => {
-        // Some minutes after a node has failed, the cluster no longer lists the names of its guests. The guest is then assumed to
-        // be one of those.
+        // A few minutes after a node fails, Proxmox VE stops listing the names of its guests. Assume that a guest which
+        // cannot be found by name is one of those nameless guests.
         const nameless = guests
           .unwrapOr([])
           .filter((one) => guest.vmid === undefined && isNameUnknown(one) && one.type === type)

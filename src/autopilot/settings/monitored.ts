@@ -1,4 +1,7 @@
-/** What can be monitored, and how it is called in output and messages. The names contain blanks, which names of services cannot. */
+/**
+ * The display name for each kind of monitored subject. All names except those of services contain a space, so they
+ * cannot collide with a service name.
+ */
 const NAMES = {
   service: (key: string) => key,
   external: (service: string) => `${service} (external URL)`,
@@ -9,47 +12,62 @@ const NAMES = {
   node: (node: string) => `node ${node}`,
   capacity: (node: string) => `capacity of ${node}`,
   folder: (path: string) => `backup folder ${path}`,
-  file: (path: string) => `autopilot file ${path}`,
-  heartbeat: () => 'address for heartbeats',
+  file: (path: string) => `config file ${path}`,
+  heartbeat: () => 'heartbeat URL',
   storage: (key: string) => `storage ${key.split('/').toReversed().join(' on ')}`,
 } as const
 
-/** `capacity` is the memory and the root disk of a node. */
+/** The kinds of monitored subjects. `capacity` stands for the memory and root disk of a node. */
 export type MonitoredKind = keyof typeof NAMES
 
-/** Something that is monitored. It is recorded by kind and key; its name is for people. */
+/**
+ * A monitored subject, such as a service, node or storage. The state database identifies it by kind and key, and the
+ * name is for display.
+ */
 export interface Monitored {
   readonly kind: MonitoredKind
-  /** Name of the service, node or shared storage; `pve1/local` for the storage of a node; `nas/disk1` for a component; path of the folder or file; empty if there is only one of the kind. */
+  /**
+   * Identifies the subject within its kind: a name, a path, `pve1/local` for a node's storage, or `nas/disk1` for a
+   * component. Empty if the kind has only one subject.
+   */
   readonly key: string
   readonly name: string
 }
 
 export const monitored = (kind: MonitoredKind, key = ''): Monitored => ({kind, key, name: NAMES[kind](key)})
 
-/** Locked while nodes are upgraded one after the other. */
+/** The name of the lock that is held during a rolling upgrade of the nodes. */
 export const ALL_NODES = 'the nodes'
 
-/** The kinds that are observed by reading the state of the cluster. */
+/** The kinds of monitored subjects whose health comes from the Proxmox VE API. */
 export const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
 
-/** What runs out of space. */
+/** The kinds of monitored subjects that can run out of space. */
 export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'storage'])
 
-/** Returns a text for people who do not know the requests of this program: why the cluster does not answer. */
+/**
+ * Returns the alert text for an unreachable cluster. Removes the name of the failed API request, which means nothing to
+ * the user.
+ */
 export function silenceOf(message: string): string {
   return `the cluster does not answer: ${message.replace(/^Cannot [^:]*: /, '')}`
 }
 
-/** True for a service and its external URL. The key of both is the name of the service. */
+/** True if a monitored subject is a service or its external URL. Both use the service name as their key. */
 export const isOfService = ({kind}: Monitored): boolean => kind === 'service' || kind === 'external'
 
-/** Returns the name of the service that is meant, or whose external URL or component is meant. */
+/**
+ * Returns the name of the service that a monitored subject belongs to, or undefined for nodes, storages and other
+ * subjects.
+ */
 export function serviceOf({key, kind}: Monitored): string | undefined {
   return kind === 'service' || kind === 'external' || kind === 'component' ? key.split('/')[0] : undefined
 }
 
-/** Like `serviceOf`, for the `name` of something that is monitored. */
+/**
+ * Extracts the service name from a display name such as `nas (disk1)`. Returns undefined if the name does not belong to
+ * a service.
+ */
 export function serviceInName(name: string): string | undefined {
   return /^(\S+)(?: \(.*\))?$/.exec(name)?.[1]
 }

@@ -201,8 +201,14 @@ describe('channels', () => {
     ]
     const results = await Promise.all(outcomes.map(async (answer) => (await posted(hook, 200, '', answer)).outcome))
     expect(results).to.deep.equal([
-      ...['ok', 'ok', 'ok', 'the server answers: channel_not_found', 'the server answers: not sent'],
-      'the server answers: no /[redacted]',
+      ...[
+        'ok',
+        'ok',
+        'ok',
+        'the server reported an error: channel_not_found',
+        'the server reported an error: no reason given',
+      ],
+      'the server reported an error: no /[redacted]',
     ])
   })
 
@@ -234,7 +240,7 @@ describe('channels', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const url = secret(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
     expect((await channelOf('slack', {url}).send(message, programs))._unsafeUnwrapErr().message).to.equal(
-      'no connection',
+      'cannot connect to the server',
     )
     server.close()
   })
@@ -253,7 +259,9 @@ describe('channels', () => {
     const clock = sinon.useFakeTimers({toFake: ['setTimeout', 'clearTimeout']})
     try {
       const mail = {smtp_host: '127.0.0.1', smtp_port: port, from: 'lab@example.org', to: 'me@example.org'}
-      expect((await channelOf('email', mail).send(message, programs))._unsafeUnwrapErr().message).to.equal('no answer')
+      expect((await channelOf('email', mail).send(message, programs))._unsafeUnwrapErr().message).to.equal(
+        'the mail server did not respond',
+      )
       const hung = channelOf('command', {command: ['sleep', '1000']}).send(message, programs)
       await new Promise(setImmediate)
       clock.tick(60_000)

@@ -24,8 +24,7 @@ export const command = channelKind({
 
 /**
  * Runs a program that sends a notification. The program is killed after one minute, so that it cannot block later
- * alerts. Fails with `not-supported` if the program is missing, `task-failed` if it exits with an error, and `timeout`
- * if it is killed.
+ * alerts. Fails with `not-supported` if the program is missing, and with `task-failed` if it exits with an error or is killed.
  */
 export async function sendWith(program: Program, input: string, programs: Programs): Promise<Result<void, Failure>> {
   return (await programs.within(MAX_MS, (limited) => limited.run(program, {input}))).map(() => undefined)

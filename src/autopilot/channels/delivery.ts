@@ -5,6 +5,7 @@ import {uuidFrom} from '../../domain/text/uuid.js'
 import {momentsIn} from '../../domain/time/zone.js'
 import type {Autopilot} from '../autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../settings/notification.js'
+import {serviceInName} from '../settings/monitored.js'
 import type {Channel} from '../settings/settings.js'
 import {withConfigFile} from '../settings/suggested-commands.js'
 import {dashboardBaseUrl} from '../state/daemons.js'
@@ -92,7 +93,7 @@ export class Delivery {
     const {services} = this.autopilot.settings
     const base = URL.parse(dashboardBaseUrl(this.autopilot) ?? '')
     if (base === null) return undefined
-    const names = new Set(notifications.map(({service}) => service.split(/[ @]/)[0]))
+    const names = new Set(notifications.map(({service}) => serviceInName(service.split('@')[0] ?? service)))
     const service = names.size === 1 ? services.find(({name}) => names.has(name)) : undefined
     // Use only the origin and path of the dashboard URL, because its login or query could contain a secret.
     const root = base.origin + base.pathname.replace(/\/+$/, '')

@@ -49,19 +49,19 @@ export const email = channelKind({
       messageId: `<${id}@homelab>`,
     }).compile()
     const content = await mail.build()
-    let isGiven = false
+    let isTransmitted = false
     /**
      * Yields the email body. Nodemailer reads the body only after the SMTP server has accepted the sender and
      * recipients.
      */
-    function* given(): Generator<Buffer> {
-      isGiven = true
+    function* readBody(): Generator<Buffer> {
+      isTransmitted = true
       yield content
     }
 
     const send = async (connection: SMTPConnection): Promise<Result<void, Failure>> => {
       const {rejected} = await new Promise<SMTPConnection.SentMessageInfo>((resolve, reject) =>
-        connection.send(mail.getEnvelope(), Readable.from(given()), (error, info) =>
+        connection.send(mail.getEnvelope(), Readable.from(readBody()), (error, info) =>
           error ? reject(error) : resolve(info),
         ),
       )
@@ -69,19 +69,19 @@ export const email = channelKind({
         ? ok(undefined)
         : err(failure('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`))
     }
-    return connected(server, send, () => isGiven)
+    return connected(server, send, () => isTransmitted)
   },
   check: (server) => connected(server, async () => ok(undefined)),
 })
 
 /**
  * Connects to an SMTP server, verifies its certificate, logs in, and then runs `work`.
- * @param isGiven returns true once the email body has been transmitted, so that a later error may still mean delivery
+ * @param isTransmitted returns true once the email body has been transmitted, so that a later error may still mean delivery
  */
 async function connected(
   server: MailServer,
   work: (connection: SMTPConnection) => Promise<Result<void, Failure>>,
-  isGiven = () => false,
+  isTransmitted = () => false,
 ): Promise<Result<void, Failure>> {
   const {smtp_host: host, smtp_password: pass = '', smtp_port: at = SUBMISSION_PORT, smtp_user: user} = server
   const {default: Connection} = await import('nodemailer/lib/smtp-connection')
@@ -119,9 +119,9 @@ async function connected(
   } catch (error) {
     const {message, responseCode = 0} = error as SMTPConnection.SMTPError
     // A 5xx response after the email body means that the server rejected the content, as spam filters do.
-    return isGiven() && responseCode >= 500
+    return isTransmitted() && responseCode >= 500
       ? err(failure('refused', message))
-      : err(notSent(isGiven() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
+      : err(notSent(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
   } finally {
     connection.close()
   }

@@ -9,7 +9,7 @@ import {connected, Distrust, type Trust} from './trust.js'
 export const SEND_TIMEOUT_MS = 20_000
 
 const MAX_REASON = 200
-const LEAST_KEY = 12
+const MIN_KEY_LENGTH = 12
 /** HTTP status codes that mean the server rejected the notification's text, for example as too long. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
 const BUSY: ReadonlySet<number> = new Set([429, 503])
@@ -42,7 +42,8 @@ export async function ask(
   url: string,
   {headers, method, text = '', trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
-  if (!URL.canParse(url) || !/^https?:/.test(url)) return err(notSent(false, 'the URL is not a valid HTTP or HTTPS address'))
+  if (!URL.canParse(url) || !/^https?:/.test(url))
+    return err(notSent(false, 'the URL is not a valid HTTP or HTTPS address'))
   const address = new URL(url)
   // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
   const login = [address.username, address.password]
@@ -53,7 +54,7 @@ export async function ask(
     const socket = await connected(address, trust, signal)
     // eslint-disable-next-line boundaries/dependencies -- imported on first use, so it does not slow down startup
     const {request} = await import('node:http')
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const sent = request({
         path: address.pathname + address.search,
         method,
@@ -71,10 +72,10 @@ export async function ask(
       sent.on('close', () => reject(new Error('closed')))
       sent.end(text, () => (isSent = true))
     })
-    const {statusCode: status = 0} = answer
+    const {statusCode: status = 0} = response
     const problem =
-      status >= 200 && status < 300 ? await problemIn(answer, keysIn(address)) : `the server returned ${status}`
-    answer.destroy()
+      status >= 200 && status < 300 ? await errorInBody(response, keysIn(address)) : `the server returned ${status}`
+    response.destroy()
     if (problem === undefined) return ok(undefined)
     return err(REFUSED.has(status) ? failure('refused', problem) : notSent(false, problem, BUSY.has(status)))
   }
@@ -85,24 +86,24 @@ export async function ask(
   }
 }
 
-const MAX_ANSWER = 2 ** 14
+const MAX_RESPONSE_LENGTH = 2 ** 14
 
 /**
  * Returns the error from a 2xx response whose JSON body reports a failure, such as `{"ok": false, "error": "no such
  * chat"}`.
  */
-async function problemIn(answer: IncomingMessage, keys: readonly string[]): Promise<string | undefined> {
+async function errorInBody(response: IncomingMessage, keys: readonly string[]): Promise<string | undefined> {
   let text = ''
   try {
-    for await (const part of answer.setEncoding('utf8')) {
+    for await (const part of response.setEncoding('utf8')) {
       text += part
-      if (text.length > MAX_ANSWER) return undefined
+      if (text.length > MAX_RESPONSE_LENGTH) return undefined
     }
 
-    const {description, error, message, msg, ok: isDone, success = isDone} = JSON.parse(text) as Record<string, unknown>
-    const reason = [description, error, message, msg].find((one) => typeof one === 'string')
-    const said = redact(String(reason ?? 'no reason given'), keys).slice(0, MAX_REASON)
-    return success === false ? `the server reported an error: ${said}` : undefined
+    const {description, error, message, msg, ok: isOk, success = isOk} = JSON.parse(text) as Record<string, unknown>
+    const reason = [description, error, message, msg].find((value) => typeof value === 'string')
+    const excerpt = redact(String(reason ?? 'no reason given'), keys).slice(0, MAX_REASON)
+    return success === false ? `the server reported an error: ${excerpt}` : undefined
   } catch {
     // Most servers respond with plain text, which carries no error to report.
     return undefined
@@ -114,7 +115,7 @@ async function problemIn(answer: IncomingMessage, keys: readonly string[]): Prom
  * message.
  */
 function keysIn({pathname, searchParams}: URL): string[] {
-  return [...pathname.split(/[/:]/), ...searchParams.values()].filter(({length}) => length >= LEAST_KEY)
+  return [...pathname.split(/[/:]/), ...searchParams.values()].filter(({length}) => length >= MIN_KEY_LENGTH)
 }
 
 /**

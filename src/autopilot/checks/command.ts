@@ -17,7 +17,7 @@ const settings = {
 
 const MAX_BYTES = 2 ** 20
 /** Exit codes with which `systemctl is-active` prints a state. */
-const SAYS_STATE = [0, 3, 4]
+const STATE_EXIT_CODES = [0, 3, 4]
 /**
  * Errors from ssh, docker and systemctl that mean the health check lacks permission, or systemd is missing. The service
  * itself may be healthy.
@@ -46,7 +46,7 @@ export const command: CheckKind = {
   targetOf: ({command: [file]}: CommandCheck) => file,
 
   async find({command: [file = '', ...args], host, outputs}: CommandCheck, {programs}) {
-    const accepted = outputs === undefined ? [0] : SAYS_STATE
+    const accepted = outputs === undefined ? [0] : STATE_EXIT_CODES
     const done = await programs.run({command: file, args, host}, {accepted, mostBytes: MAX_BYTES})
     return done.match(
       (text) => {

@@ -4,7 +4,7 @@ import {publicLookup} from '../programs/lookup.js'
 import {isPublic} from '../settings/health-check.js'
 
 /** Descriptions of socket error codes. Each completes a sentence that starts with the host name. */
-const WORDS = dictionary<string>({
+const DESCRIPTIONS = dictionary<string>({
   CERT_HAS_EXPIRED: 'has an expired certificate',
   CERT_NOT_YET_VALID: 'has a certificate that is not valid yet. Check the clock of this machine',
   DEPTH_ZERO_SELF_SIGNED_CERT: 'has a self-signed certificate. To accept it, set verify_ssl: false',
@@ -32,5 +32,5 @@ export async function lookupOf(host: string, signal: AbortSignal): Promise<{read
 
 /** Describes a socket error as the end of a sentence that starts with the host name. */
 export function words(error: NodeJS.ErrnoException): string {
-  return WORDS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
+  return DESCRIPTIONS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
 }

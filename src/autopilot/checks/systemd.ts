@@ -29,10 +29,10 @@ export const NO_SYSTEMD = 'no systemd'
 
 /**
  * Returns a check that fails if systemd reports failed units in a restored guest.
- * @param usual failed units to ignore, because they also fail in the original guest
+ * @param ignored failed units to ignore, because they also fail in the original guest
  */
-export function systemCheck(usual: readonly string[] = []): InsideCheck {
-  const others = usual.length === 0 ? '' : ` | grep -vxF ${usual.map((line) => `-e ${shellWord(line)}`).join(' ')}`
+export function systemCheck(ignored: readonly string[] = []): InsideCheck {
+  const others = ignored.length === 0 ? '' : ` | grep -vxF ${ignored.map((line) => `-e ${shellWord(line)}`).join(' ')}`
   return {
     name: 'systemd',
     script: `command -v systemctl >/dev/null || { echo '${NO_SYSTEMD}'; exit; }

@@ -22,18 +22,18 @@ const RECONNECT_MS = 15_000
 const SCAN_MS = 15 * 60_000
 /** How often the daemon checks for new backups that need to be copied. */
 const COPY_MS = 60_000
-const LEAST_PAUSE_MS = 500
+const MIN_BATCH_GAP_MS = 500
 /**
  * Maximum age of cached cluster data, as a fraction of the health check interval. A value below 1 makes every round
  * read fresh data.
  */
-const ALMOST = 0.9
+const CACHE_FRACTION = 0.9
 /** The scheduler wakes at least this often, because the system clock can change and the machine can be suspended. */
 const MAX_SLEEP_MS = 30_000
 /** How often the daemon retries missed jobs and resumes the runs of killed processes. */
-const AGAIN_MS = 5 * 60_000
+const RESUME_MS = 5 * 60_000
 /** How often the daemon checks whether its config file has changed. */
-const CHANGED_MS = 15_000
+const RELOAD_MS = 15_000
 
 /** Backs up, updates and monitors services on their schedules until the daemon is stopped. */
 export class Daemon {
@@ -78,13 +78,13 @@ export class Daemon {
     this.inBackground('resume', async () => this.begin(this.runs.left(true), signal))
     while (!signal.aborted) {
       const {health} = this.autopilot
-      const former = new AbortController()
-      const current = AbortSignal.any([signal, former.signal])
+      const reload = new AbortController()
+      const current = AbortSignal.any([signal, reload.signal])
       // Every service has its own timer that listens to this signal, so lift Node's limit on listeners.
       setMaxListeners(0, current)
       this.inBackground('daemon', () => this.repeat(current, signal))
       await this.untilChanged(signal)
-      former.abort()
+      reload.abort()
       await this.attempt('monitoring', async () => health.flush())
     }
 
@@ -96,7 +96,7 @@ export class Daemon {
     const {timing} = this.autopilot
     let next: Autopilot | undefined
     while (next === undefined) {
-      await timing.sleep(CHANGED_MS, signal)
+      await timing.sleep(RELOAD_MS, signal)
       if (signal.aborted) return
       await this.attempt('settings', async () => (next = await this.changed()))
     }
@@ -149,19 +149,19 @@ export class Daemon {
     const {settings, timing} = this.autopilot
     const {cluster, intervalMs, services} = settings.monitoring
     if (!cluster && services.length === 0) return
-    const parts = Math.max(1, Math.min(services.length, Math.floor(intervalMs / LEAST_PAUSE_MS)))
+    const batches = Math.max(1, Math.min(services.length, Math.floor(intervalMs / MIN_BATCH_GAP_MS)))
     const started = timing.now()
-    const heartbeat = new Heartbeat(this.autopilot, parts)
+    const heartbeat = new Heartbeat(this.autopilot, batches)
     const check = async (chosen: readonly ServiceChecks[], part: number): Promise<void> => {
-      await this.autopilot.part(Monitor).check(chosen, signal, {repeat: false, maxAgeMs: intervalMs * ALMOST})
+      await this.autopilot.part(Monitor).check(chosen, signal, {repeat: false, maxAgeMs: intervalMs * CACHE_FRACTION})
       this.inBackground('messages', () => this.outbox.deliver())
       if (!signal.aborted) this.inBackground('heartbeat', () => heartbeat.after(part))
     }
     await this.attempt('monitoring', () => check(services, 0))
     await Promise.all(
-      Array.from({length: parts}, async (_, part) => {
-        const chosen = services.filter((__, at) => at % parts === part)
-        const offset = ((part + 1) * intervalMs) / parts
+      Array.from({length: batches}, async (_, part) => {
+        const chosen = services.filter((__, at) => at % batches === part)
+        const offset = ((part + 1) * intervalMs) / batches
         await timing.sleep(Math.min(offset, started + offset - timing.now()), signal)
         await this.every(intervalMs, signal, () => check(chosen, part))
       }),
@@ -174,7 +174,7 @@ export class Daemon {
    */
   private async scheduled(current: AbortSignal, signal: AbortSignal): Promise<void> {
     const {timing} = this.autopilot
-    let again = timing.now() + AGAIN_MS
+    let resumeAt = timing.now() + RESUME_MS
     while (!current.aborted) {
       // Without a working state database, run only backups. Updates must record their rollback point, and restore tests
       // their temporary guest.
@@ -182,8 +182,8 @@ export class Daemon {
       for (const job of jobs) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
       const now = timing.now()
       // The second condition prevents a long pause in retries after the system clock was set back.
-      if (now >= again || again > now + AGAIN_MS) {
-        again = now + AGAIN_MS
+      if (now >= resumeAt || resumeAt > now + RESUME_MS) {
+        resumeAt = now + RESUME_MS
         await this.attempt('resume', async () => this.begin(this.runs.left(false), signal))
       }
 

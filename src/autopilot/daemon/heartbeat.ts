@@ -10,31 +10,31 @@ import {monitored} from '../settings/monitored.js'
 export class Heartbeat {
   readonly #left = new Set<number>()
 
-  /** @param parts the number of batches into which a round of health checks is split */
+  /** @param batches the number of batches into which a round of health checks is split */
   constructor(
     private readonly autopilot: Autopilot,
-    private readonly parts: number,
+    private readonly batches: number,
   ) {
     this.begin()
   }
 
   /** Call this after each batch of health checks. The heartbeat is sent once all batches of the round have finished. */
-  async after(part: number): Promise<void> {
-    this.#left.delete(part)
+  async after(batch: number): Promise<void> {
+    this.#left.delete(batch)
     if (this.#left.size > 0) return
     this.begin()
     const {heartbeat} = this.autopilot.settings
     // Accept a self-signed certificate if the heartbeat server is on the local network.
     const trust = {isOpen: heartbeat !== undefined && !isPublic(new URL(heartbeat).hostname)}
-    const sent = heartbeat && (await ask(addressFor(heartbeat, this.isGood()), {method: 'GET', trust}))
+    const sent = heartbeat && (await ask(addressFor(heartbeat, this.isHealthy()), {method: 'GET', trust}))
     this.autopilot.heartbeatProblem = sent && sent.isErr() ? sent.error.message : ''
   }
 
   private begin(): void {
-    for (let part = 0; part < this.parts; part++) this.#left.add(part)
+    for (let batch = 0; batch < this.batches; batch++) this.#left.add(batch)
   }
 
-  private isGood(): boolean {
+  private isHealthy(): boolean {
     const {messages} = this.autopilot.state
     const muted = messages.mutes()
     return messages.open('health').every(({name}) => muted.has(name) || name === monitored('heartbeat').name)
@@ -45,8 +45,8 @@ export class Heartbeat {
  * Returns the heartbeat URL that signals success or failure. A failure sets `status=down` for Uptime Kuma, and appends
  * `/fail` for Healthchecks.io.
  */
-export function addressFor(heartbeat: string, isGood: boolean): string {
-  if (isGood) return heartbeat
+export function addressFor(heartbeat: string, isHealthy: boolean): string {
+  if (isHealthy) return heartbeat
   const url = new URL(heartbeat)
   if (url.searchParams.has('status')) url.searchParams.set('status', 'down')
   else url.pathname = `${url.pathname.replace(/\/+$/, '')}/fail`

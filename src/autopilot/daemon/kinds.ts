@@ -53,6 +53,6 @@ export const isAsked = (kind: string): kind is keyof typeof ASKED => Object.hasO
  * would discard new data, a node may be under repair, drills have manual steps, and a late start or stop would be a
  * surprise.
  */
-const CONTINUED = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
-export const isContinued = (kind: RunKind): kind is (typeof CONTINUED)[number] =>
-  (CONTINUED as readonly string[]).includes(kind)
+const RESUMABLE = ['backup', 'copy', 'restore', 'restore-test', 'update'] as const
+export const isContinued = (kind: RunKind): kind is (typeof RESUMABLE)[number] =>
+  (RESUMABLE as readonly string[]).includes(kind)

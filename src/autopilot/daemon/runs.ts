@@ -36,12 +36,12 @@ export interface AskedWork extends Work {
 }
 
 /** The daemon resumes an interrupted run only if the run is younger than this. */
-const RESUMED_MS = 86_400_000
+const MAX_RESUME_AGE_MS = 86_400_000
 /**
  * The daemon resumes a restore only within this time after the last attempt. Later, the restore could overwrite the
  * user's newer changes.
  */
-const RESTORED_MS = 3_600_000
+const MAX_RESTORE_PAUSE_MS = 3_600_000
 const RECENT_RUNS = 50
 /**
  * Daily fallback schedule for exporting the cluster configuration. The export also runs after every scheduled backup.
@@ -66,7 +66,7 @@ export class DaemonRuns {
   /** The scheduled jobs that the current settings define. */
   get jobs(): readonly Job[] {
     const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = this.autopilot.settings
-    const saved = services.filter((service) => service.backup)
+    const backedUp = services.filter((service) => service.backup)
     const updated = services.filter(({update}) => update !== undefined)
     const exportJob: Job = {
       name: 'export',
@@ -80,7 +80,7 @@ export class DaemonRuns {
         schedule: backup.schedule,
         windowMs: Number.POSITIVE_INFINITY,
         begin: () => {
-          const run = saved.length > 0 ? this.runs().backup.plan(saved, true) : undefined
+          const run = backedUp.length > 0 ? this.runs().backup.plan(backedUp, true) : undefined
           return async (signal) => {
             if (run !== undefined) await this.carryOut('backup', run, signal)
             await refreshTargets(this.autopilot.anew(), [])
@@ -94,7 +94,7 @@ export class DaemonRuns {
         schedule: updates.schedule,
         windowMs: updates.windowMs,
         begin: () => {
-          if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.lookForUpdates(updated, signal)
+          if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.checkForUpdates(updated, signal)
           const run = this.runs().update.plan(updated, true)
           return (signal) => this.carryOut('update', run, signal)
         },
@@ -154,8 +154,9 @@ export class DaemonRuns {
     const chosen = services.filter((service) =>
       names.length > 0 ? names.includes(service.name) : ASKED[kind]?.(service) === true,
     )
-    if (chosen.length === 0) return fail('refused', `cannot start the ${kind}: no service was named, and none has it enabled`)
-    return this.ask(kind, chosen, this.goingOn(kind, chosen), () => this.runs()[kind].plan(chosen))
+    if (chosen.length === 0)
+      return fail('refused', `cannot start the ${kind}: no service was named, and none has it enabled`)
+    return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
   }
 
   /**
@@ -189,7 +190,7 @@ export class DaemonRuns {
       })
   }
 
-  private goingOn(kind: keyof Runs, services: readonly ServiceSettings[]): string | undefined {
+  private activeRunFor(kind: keyof Runs, services: readonly ServiceSettings[]): string | undefined {
     const {state} = this.autopilot
     const active = state.activeRuns()
     const isLeft = (run: string, {name}: ServiceSettings): boolean =>
@@ -246,8 +247,9 @@ export class DaemonRuns {
       const steps = state.steps(id)
       // The age of a restore counts from its last attempt. The age of other runs counts from their start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
-      const most = kind === 'restore' ? RESTORED_MS : kind === 'update' && !isStart ? windowMs : RESUMED_MS
-      return timing.now() - last < most && (isStart || isLeft(steps, kind === 'restore'))
+      const maxAgeMs =
+        kind === 'restore' ? MAX_RESTORE_PAUSE_MS : kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS
+      return timing.now() - last < maxAgeMs && (isStart || isLeft(steps, kind === 'restore'))
     })
     // Resume restores first, because a service cannot be backed up while its restore is incomplete.
     const isLater = ({kind}: Run): number => (kind === 'restore' ? 0 : 1)
@@ -314,7 +316,7 @@ export class DaemonRuns {
     for (const problem of problems) this.log(`cluster configuration export: ${problem}`)
   }
 
-  private async lookForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {
+  private async checkForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {
     const {state} = this.autopilot
     const {update} = this.runs()
     for (const service of services) {

@@ -27,7 +27,7 @@ export interface GrowingStorage extends NodeStorage {
 
 const HOUR_MS = 3_600_000
 /** Only storages that are fuller than this fraction get a forecast of when they will be full. */
-const LEAST_SHARE = 0.5
+const MIN_FORECAST_USAGE = 0.5
 
 export class ClusterHealth extends Service {
   readonly #forecasts = new Map<string, Pick<GrowingStorage, 'daysLeft' | 'history'> & {readonly at: number}>()
@@ -35,23 +35,25 @@ export class ClusterHealth extends Service {
   /**
    * Reads the nodes, guests, storages and quorum of the cluster. Fails like any API request, such as with `unreachable`
    * or `authentication`.
-   * @param leastShare read the usage history only for storages that are fuller than this fraction
+   * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
-  read(leastShare = LEAST_SHARE): ResultAsync<ClusterFacts, Failure> {
+  read(minUsage = MIN_FORECAST_USAGE): ResultAsync<ClusterFacts, Failure> {
     return ResultAsync.combine([this.cluster.resources(undefined, 'all'), this.cluster.status()] as const).andThen(
       ([resources, {cluster}]) => {
         const usable = resources.storages.filter(({available}) => available)
         const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
         const unavailable = resources.storages.filter(({available, node}) => !available && online.has(node))
-        const once = usable.filter((one) => !one.shared || usable.find(({storage}) => storage === one.storage) === one)
-        return ResultAsync.fromSafePromise(Promise.all(once.map((one) => this.withForecast(one, leastShare)))).map(
-          (storages) => ({
-            ...resources,
-            storages,
-            unavailable,
-            quorate: cluster?.quorate ?? true,
-          }),
+        const distinct = usable.filter(
+          (entry) => !entry.shared || usable.find(({storage}) => storage === entry.storage) === entry,
         )
+        return ResultAsync.fromSafePromise(
+          Promise.all(distinct.map((entry) => this.withForecast(entry, minUsage))),
+        ).map((storages) => ({
+          ...resources,
+          storages,
+          unavailable,
+          quorate: cluster?.quorate ?? true,
+        }))
       },
     )
   }
@@ -59,9 +61,9 @@ export class ClusterHealth extends Service {
   /**
    * Adds the usage history and a forecast to a storage. If the history cannot be read, the storage gets no forecast.
    */
-  private async withForecast(one: NodeStorage, leastShare: number): Promise<GrowingStorage> {
-    const {node, storage, totalBytes = 0, usedBytes = 0} = one
-    if (usedBytes < totalBytes * leastShare || totalBytes === 0) return one
+  private async withForecast(entry: NodeStorage, minUsage: number): Promise<GrowingStorage> {
+    const {node, storage, totalBytes = 0, usedBytes = 0} = entry
+    if (usedBytes < totalBytes * minUsage || totalBytes === 0) return entry
     const key = `${node}/${storage}`
     const now = this.clock.now()
     let known = this.#forecasts.get(key)
@@ -73,7 +75,7 @@ export class ClusterHealth extends Service {
     }
 
     const {at: _, ...forecast} = known
-    return {...one, ...forecast}
+    return {...entry, ...forecast}
   }
 }
 
@@ -85,11 +87,11 @@ export class ClusterWatch {
 
   /**
    * Reads the cluster's state. Fails like `ClusterHealth.read`, and also if the time limit is exceeded.
-   * @param leastShare read the usage history only for storages that are fuller than this fraction
+   * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
-  read(leastShare?: number): PromiseLike<Result<ClusterFacts, Failure>> {
+  read(minUsage?: number): PromiseLike<Result<ClusterFacts, Failure>> {
     const read = async (): Promise<Result<ClusterFacts, Failure>> =>
-      (await this.autopilot.cluster()).asyncAndThen((pve) => pve.service(ClusterHealth).read(leastShare))
+      (await this.autopilot.cluster()).asyncAndThen((pve) => pve.service(ClusterHealth).read(minUsage))
     return within(read(), TIMEOUT_MS)
   }
 }

@@ -12,19 +12,19 @@ import type {ClusterFacts} from './cluster-health.js'
 export const API = monitored('api')
 const QUORUM = monitored('quorum')
 /** A storage triggers an alert if it is forecast to be full within this number of days. */
-const LEAST_DAYS = 7
+const MIN_DAYS_LEFT = 7
 
 /** True for a node or storage that was removed from the cluster. */
 export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: ClusterFacts): boolean {
   const isNode = kind === 'node' || kind === 'capacity'
   if (!isNode && kind !== 'storage') return false
   const [node = '', storage] = key.split('/')
-  const known = nodes.find((one) => one.node === node)
+  const known = nodes.find((member) => member.node === node)
   if (isNode || (storage !== undefined && known === undefined)) return known === undefined
   // Proxmox VE does not list the storages of an offline node, so a missing storage counts as removed only if its nodes
   // are online.
   const isComplete = storage === undefined ? nodes.every(({status}) => status === 'online') : known?.status === 'online'
-  return isComplete && ![...storages, ...unavailable].some((one) => storageKey(one) === key)
+  return isComplete && ![...storages, ...unavailable].some((entry) => storageKey(entry) === key)
 }
 
 type ClusterObservation = Omit<Observation, 'at'>
@@ -37,8 +37,9 @@ export function clusterObservations(
   const api = {...API, event: 'service_down', dependsOn: []} as const
   return cluster.match(
     ({nodes, quorate, storages, unavailable}): ClusterObservation[] => {
-      const away = new Map<string, string[]>()
-      for (const one of unavailable) away.set(storageKey(one), [...(away.get(storageKey(one)) ?? []), one.node])
+      const unavailableOn = new Map<string, string[]>()
+      for (const entry of unavailable)
+        unavailableOn.set(storageKey(entry), [...(unavailableOn.get(storageKey(entry)) ?? []), entry.node])
       return [
         api,
         {...QUORUM, event: 'quorum_lost', dependsOn: [API], ...(!quorate && {problem: 'the cluster has no quorum'})},
@@ -51,24 +52,24 @@ export function clusterObservations(
         })),
         ...nodes
           .filter(({status}) => status === 'online')
-          .map((one): ClusterObservation => ({
-            ...monitored('capacity', one.node),
+          .map((member): ClusterObservation => ({
+            ...monitored('capacity', member.node),
             event: 'disk_space_warning',
-            dependsOn: [monitored('node', one.node)],
-            ...defined({problem: shortage(one)}),
+            dependsOn: [monitored('node', member.node)],
+            ...defined({problem: shortage(member)}),
           })),
-        ...[...away].map(([key, on]): ClusterObservation => ({
+        ...[...unavailableOn].map(([key, on]): ClusterObservation => ({
           ...monitored('storage', key),
           event: 'service_down',
           dependsOn: [API, ...failedTogether(monitored('storage', key), nodes, previous, now)],
           problem: `not available on ${on.join(', ')}`,
         })),
-        ...storages.flatMap((one): ClusterObservation[] => {
-          const {daysLeft = Number.POSITIVE_INFINITY} = one
-          const key = storageKey(one)
-          if (away.has(key)) return []
-          const [full] = fullStorages([one])
-          const soon = daysLeft < LEAST_DAYS ? `will be full in ${Math.ceil(daysLeft)} days` : undefined
+        ...storages.flatMap((entry): ClusterObservation[] => {
+          const {daysLeft = Number.POSITIVE_INFINITY} = entry
+          const key = storageKey(entry)
+          if (unavailableOn.has(key)) return []
+          const [full] = fullStorages([entry])
+          const soon = daysLeft < MIN_DAYS_LEFT ? `will be full in ${Math.ceil(daysLeft)} days` : undefined
           const problem = full === undefined ? soon : `${full.message}, ${full.evidence}`
           return [{...monitored('storage', key), event: 'disk_space_warning', dependsOn: [API], ...defined({problem})}]
         }),
@@ -111,10 +112,10 @@ const MAX_DISK = 0.9
 function shortage(node: ClusterNode): string | undefined {
   const {diskBytes = 0, diskUsedBytes = 0, memoryBytes = 0, memoryUsedBytes = 0} = node
   const parts = [
-    {name: 'memory', share: memoryUsedBytes / memoryBytes, most: MAX_MEMORY},
-    {name: 'root disk', share: diskUsedBytes / diskBytes, most: MAX_DISK},
+    {name: 'memory', share: memoryUsedBytes / memoryBytes, limit: MAX_MEMORY},
+    {name: 'root disk', share: diskUsedBytes / diskBytes, limit: MAX_DISK},
   ]
-  const short = parts.filter(({most, share}) => share >= most)
+  const short = parts.filter(({limit, share}) => share >= limit)
   return short.length === 0
     ? undefined
     : short.map(({name, share}) => `${name} ${Math.floor(share * 100)}% full`).join(', ')

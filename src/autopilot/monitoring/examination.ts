@@ -92,13 +92,14 @@ export class Examination {
   private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
-    const all = found.filter((one) => !isMonitored(one)).map((finding) => [idOf(finding), finding] as const)
+    const all = found.filter((finding) => !isMonitored(finding)).map((finding) => [idOf(finding), finding] as const)
     // Findings are sorted by severity, so keeping the first finding for each ID keeps the most severe one.
     const current = new Map(all.filter(([id], at) => all.findIndex(([other]) => other === id) === at))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({message}) => message === 'offline')?.subject
     for (const [id, finding] of current)
-      if (!isSame(open.get(id), finding.subject, finding.message)) outbox.queue(doctorAlert(id, finding, offline))
+      if (!isAlreadyReported(open.get(id), finding.subject, finding.message))
+        outbox.queue(doctorAlert(id, finding, offline))
 
     for (const [id, name] of open) {
       const [check = ''] = id.split(' ')
@@ -150,10 +151,10 @@ const needsStorages = (check: string): boolean => check === 'backups' || check =
  * resolved.
  */
 function isHidden(check: string, found: readonly Finding[]): boolean {
-  return found.some((one) =>
-    one.check === CONNECTION
+  return found.some((finding) =>
+    finding.check === CONNECTION
       ? check !== CONNECTION
-      : needsStorages(check) && /^(?:not available|too slow)/.test(one.message),
+      : needsStorages(check) && /^(?:not available|too slow)/.test(finding.message),
   )
 }
 
@@ -170,30 +171,33 @@ function isMonitored({check, message}: Finding): boolean {
  * The `doctor` checks that list all affected guests or nodes in one finding. The finding keeps its ID when that list
  * changes.
  */
-const COMMON: ReadonlySet<string> = new Set(['backups', 'updates'])
+const AGGREGATED: ReadonlySet<string> = new Set(['backups', 'updates'])
 
 /**
  * The `doctor` checks with at most one finding per subject. The finding keeps its ID when its message changes, as when
  * a certificate expires.
  */
-const SINGLE: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
+const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 
 function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'subject'>): string {
-  return SINGLE.has(check)
+  return ONE_PER_SUBJECT.has(check)
     ? `${check} ${subject}`
-    : `${check} ${COMMON.has(check) ? 'all' : subject}: ${withoutNumbers(message)}`
+    : `${check} ${AGGREGATED.has(check) ? 'all' : subject}: ${withoutNumbers(message)}`
 }
 
 /**
  * True if an open alert with this name already covers the finding: the message is the same, and no new guest or node is
  * affected.
  */
-function isSame(name: string | undefined, subject: string, message: string): boolean {
+function isAlreadyReported(name: string | undefined, subject: string, message: string): boolean {
   if (name === undefined) return false
   const [known = ''] = name.split(': ', 1)
   const names = known.split(', ')
   const before = name.slice(known.length + 2)
-  return withoutNumbers(before) === withoutNumbers(message) && subject.split(', ').every((one) => names.includes(one))
+  return (
+    withoutNumbers(before) === withoutNumbers(message) &&
+    subject.split(', ').every((affected) => names.includes(affected))
+  )
 }
 
 /**

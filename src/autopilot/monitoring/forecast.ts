@@ -1,6 +1,6 @@
 const DAY_SECONDS = 86_400
 /** A storage forecast needs usage data from at least this many days. */
-const LEAST_DAYS = 4
+const MIN_DAYS = 4
 
 /** One sample of a storage's used space. */
 export interface StoragePoint {
@@ -24,5 +24,5 @@ export function daysUntilFull(points: readonly StoragePoint[], totalBytes: numbe
     .sort((a, b) => a - b)
   const rate = rates[Math.floor(rates.length / 2)] ?? 0
   const last = known.at(-1)?.[1] ?? 0
-  return known.length < LEAST_DAYS || rate <= 0 ? undefined : Math.max(0, (totalBytes - last) / rate)
+  return known.length < MIN_DAYS || rate <= 0 ? undefined : Math.max(0, (totalBytes - last) / rate)
 }

@@ -43,5 +43,5 @@ export function resultsAbout(services: readonly ServiceChecks[], checked: readon
   const names = new Set(services.map(({name}) => name))
   const about = checked.filter((result) => names.has(serviceOf(result) ?? ''))
   const causes = new Set(about.map(({cause}) => cause?.name))
-  return checked.filter((one) => about.includes(one) || causes.has(one.name))
+  return checked.filter((result) => about.includes(result) || causes.has(result.name))
 }

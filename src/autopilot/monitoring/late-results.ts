@@ -14,22 +14,22 @@ export class LateResults<R> {
 
   /**
    * Runs the check for each item, and returns the results that are ready in time.
-   * @param patienceMs how long to wait for results; `Infinity` starts every check afresh and waits for all of them
+   * @param waitMs how long to wait for results; `Infinity` starts every check afresh and waits for all of them
    */
   async of<T extends {readonly name: string}>(
     items: readonly T[],
     check: (item: T) => Promise<R>,
-    patienceMs: number,
+    waitMs: number,
   ): Promise<R[]> {
-    const isPatient = patienceMs === Infinity
+    const waitsForAll = waitMs === Infinity
     const end = new AbortController()
-    const late = isPatient ? new Promise<undefined>(() => {}) : systemClock.sleep(patienceMs, end.signal)
+    const late = waitsForAll ? new Promise<undefined>(() => {}) : systemClock.sleep(waitMs, end.signal)
     const done = await fanOut(
       items,
       ({name}) => name,
       async (item) => {
-        const result = isPatient ? check(item) : (this.#running.get(item.name) ?? check(item))
-        if (!isPatient) this.#running.set(item.name, result)
+        const result = waitsForAll ? check(item) : (this.#running.get(item.name) ?? check(item))
+        if (!waitsForAll) this.#running.set(item.name, result)
         const first = await Promise.race([result.then((value) => ({value})), late])
         if (first !== undefined) this.#running.delete(item.name)
         return ok<{readonly value: R} | undefined, Failure>(first ?? undefined)
@@ -37,6 +37,6 @@ export class LateResults<R> {
       {parallel: PARALLEL},
     )
     end.abort()
-    return done.flatMap((one) => (one.ok && one.value !== undefined ? [one.value.value] : []))
+    return done.flatMap((entry) => (entry.ok && entry.value !== undefined ? [entry.value.value] : []))
   }
 }

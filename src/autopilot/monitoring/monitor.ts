@@ -35,21 +35,21 @@ const UPLINK = monitored('internet')
 
 const NO_RESPONSE = 'does not answer'
 const RETRY_MS = 2000
-const UNTIL_OFF_MS = 10 * 60_000
+const MUTE_GRACE_MS = 10 * 60_000
 
-interface Look {
+interface ObserveOptions {
   /** Maximum age of cached results for the cluster and the internet connection. */
   readonly maxAgeMs: number
   /** True to also check nodes and storages. */
   readonly withCluster: boolean
   /** How long to wait for slow health checks. The next round collects their results. */
-  readonly patienceMs: number
+  readonly waitMs: number
 }
 
 const FRESH = {maxAgeMs: 0, withCluster: false} as const
 
 /** The state of the cluster and of the internet connection. Both are read before the services are checked. */
-interface Surroundings {
+interface CheckContext {
   /** The reason why the internet connection is down. Absent if the connection works. */
   readonly offline?: string
   readonly cluster?: Result<ClusterFacts, Failure>
@@ -62,12 +62,12 @@ export class Monitor {
   private readonly results = new LateResults<Observation>()
   private readonly outside = new LateResults<Observation>()
   private readonly components = new LateResults<Observation[]>()
-  private readonly uplink: Memory<string | undefined>
-  private readonly cluster: Memory<Result<ClusterFacts, Failure>>
+  private readonly uplink: Cache<string | undefined>
+  private readonly cluster: Cache<Result<ClusterFacts, Failure>>
 
   constructor(private readonly autopilot: Autopilot) {
-    this.uplink = new Memory(() => this.offline(), autopilot.timing)
-    this.cluster = new Memory(() => autopilot.part(ClusterWatch).read(), autopilot.timing)
+    this.uplink = new Cache(() => this.offline(), autopilot.timing)
+    this.cluster = new Cache(() => autopilot.part(ClusterWatch).read(), autopilot.timing)
   }
 
   /**
@@ -90,25 +90,25 @@ export class Monitor {
     const {failureThreshold, successThreshold} = settings.monitoring
     const checked = new Map<string, Health>()
     const changes: HealthChange[] = []
-    let open: Chosen | undefined
+    let open: Selection | undefined
     const rounds = repeat ? failureThreshold + successThreshold : 1
     for (let round = 0; round < rounds && open?.size !== 0; round++) {
       if (round > 0) await timing.sleep(RETRY_MS, signal)
-      const patienceMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
-      const all = await this.observe(services, {only: open, maxAgeMs, withCluster, patienceMs})
+      const waitMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
+      const all = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs})
       // Discard the results of interrupted health checks.
       if (signal.aborted) break
       // Read the recorded results again, because another process may have written newer ones.
       const known = newest(records.last(), checked.values())
-      const observed = repeat ? all : all.filter((one) => !this.isSameFailure(one, known.get(one.name)))
+      const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
       const judged = judge(observed, known, this.rules(), timing.now())
       changes.push(...judged.changes)
-      for (const one of judged.health) {
-        known.set(one.name, one)
-        checked.set(one.name, one)
+      for (const result of judged.health) {
+        known.set(result.name, result)
+        checked.set(result.name, result)
       }
 
-      open = byName([...checked.values()].filter((one) => isUndecided(one, known)))
+      open = byName([...checked.values()].filter((result) => isUndecided(result, known)))
     }
 
     state.transaction(() => this.record(checked, changes, !repeat))
@@ -128,7 +128,9 @@ export class Monitor {
   private record(checked: ReadonlyMap<string, Health>, changes: readonly HealthChange[], mayWait: boolean): void {
     const {health: records, state, timing} = this.autopilot
     const recorded = records.last()
-    const fresh = [...checked.values()].filter((one) => !isOlder(one.checkedAt, recorded.get(one.name), timing.now()))
+    const fresh = [...checked.values()].filter(
+      (result) => !isOlder(result.checkedAt, recorded.get(result.name), timing.now()),
+    )
     records.add(fresh, timing.now(), {mayWait})
     const outbox = this.autopilot.part(Outbox)
     for (const change of changes) {
@@ -146,7 +148,7 @@ export class Monitor {
       if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
       // End an open-ended mute if the service is still healthy long after it was muted, because the expected downtime
       // never came.
-      state.messages.endMute(name, checkedAt - UNTIL_OFF_MS - failureThreshold * intervalMs)
+      state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
     }
   }
 
@@ -166,8 +168,8 @@ export class Monitor {
       ...thresholds,
       // A node upgrade locks the node under its monitored name, such as `node pve1`, so the node counts as in
       // maintenance.
-      inMaintenance: (one) =>
-        windows.some(({services}) => services?.some((name) => name === one.name || isAbout(one, name)) ?? true),
+      inMaintenance: (subject) =>
+        windows.some(({services}) => services?.some((name) => name === subject.name || isAbout(subject, name)) ?? true),
     }
   }
 
@@ -177,7 +179,7 @@ export class Monitor {
    */
   private async observe(
     services: readonly ServiceChecks[],
-    {only, ...options}: Look & {readonly only: Chosen | undefined},
+    {only, ...options}: ObserveOptions & {readonly only: Selection | undefined},
   ): Promise<Observation[]> {
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
@@ -186,10 +188,10 @@ export class Monitor {
     const known = health.last()
     const isNew = ({name, problem}: Observation): boolean =>
       problem !== undefined && (known.get(name)?.state ?? 'up') === 'up'
-    const failed = observed.filter((one) => isNew(one))
+    const failed = observed.filter((result) => isNew(result))
     if (failed.length === 0) return observed
     const all = settings.monitoring.services
-    const concerned = all.filter(({name}) => failed.some((one) => isAbout(one, name)))
+    const concerned = all.filter(({name}) => failed.some((result) => isAbout(result, name)))
     const needed = withDependencies(concerned, all).map(({name}) => monitored('service', name))
     const again = await this.observeNow(all, byName([...failed, ...needed]), {...options, ...FRESH})
     const names = new Set(again.map(({name}) => name))
@@ -198,10 +200,10 @@ export class Monitor {
 
   private async observeNow(
     services: readonly ServiceChecks[],
-    only: Chosen | undefined,
-    {maxAgeMs, patienceMs, withCluster}: Look = {...FRESH, patienceMs: Infinity},
+    only: Selection | undefined,
+    {maxAgeMs, waitMs, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
   ): Promise<Observation[]> {
-    const isDue = (one: Monitored): boolean => only?.has(one.name) ?? true
+    const isDue = (subject: Monitored): boolean => only?.has(subject.name) ?? true
     const due = services.filter((service) => isChecked(service) && isDue(monitored('service', service.name)))
     const outside = services.filter(({external, name}) => external !== undefined && isDue(monitored('external', name)))
     const components = [...(only?.values() ?? [])].filter(({kind}) => kind === 'component')
@@ -211,7 +213,7 @@ export class Monitor {
     const usesInternet =
       only?.has(UPLINK.name) === true ||
       outside.length > 0 ||
-      due.some(({checks}) => checks.some((one) => isExternal(one)))
+      due.some(({checks}) => checks.some((check) => isExternal(check)))
     const usesCluster =
       (only === undefined && withCluster) ||
       due.some(({guest}) => guest !== undefined) ||
@@ -222,13 +224,11 @@ export class Monitor {
       usesCluster ? this.cluster.get(maxAgeMs) : undefined,
     ])
     const offline = uplinkFound?.value
-    const around = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at})
+    const context = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at})
     const observed = [
-      ...(await this.results.of(due, (service) => this.service(service, around), patienceMs)),
-      ...(await this.outside.of(outside, (service) => this.external(service, around), patienceMs)),
-      ...(
-        await this.components.of(composite, (service) => observeComponents(this.autopilot, service), patienceMs)
-      ).flat(),
+      ...(await this.results.of(due, (service) => this.service(service, context), waitMs)),
+      ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
+      ...(await this.components.of(composite, (service) => observeComponents(this.autopilot, service), waitMs)).flat(),
     ]
     // If an external check failed although the internet connection was up, test the connection again: it may just have
     // dropped.
@@ -241,13 +241,13 @@ export class Monitor {
       ...observed,
       // Report only fresh results, so that a cached failure does not count twice towards the failure threshold.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
-      ...(clusterFound?.isNew === true ? this.clusterNews(clusterFound.value, clusterFound.at) : []),
+      ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await this.folder()),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
       // Monitor the heartbeat URL itself. An external monitor that has never received a heartbeat would not notice a
       // mistyped URL.
-      ...this.own('heartbeat', '', 'service_down', this.autopilot.heartbeatProblem).map((one) => ({
-        ...one,
+      ...this.own('heartbeat', '', 'service_down', this.autopilot.heartbeatProblem).map((result) => ({
+        ...result,
         dependsOn: [UPLINK],
       })),
     ]
@@ -257,10 +257,10 @@ export class Monitor {
    * Converts the cluster's state to health check results. Deletes the records of nodes and storages that were removed
    * from the cluster.
    */
-  private clusterNews(cluster: Result<ClusterFacts, Failure>, at: number): Observation[] {
+  private clusterResults(cluster: Result<ClusterFacts, Failure>, at: number): Observation[] {
     const {health} = this.autopilot
-    if (cluster.isOk()) health.forget([...health.last().values()].filter((one) => isGone(one, cluster.value)))
-    return clusterObservations(cluster, health.last(), at).map((one) => ({...one, at}))
+    if (cluster.isOk()) health.forget([...health.last().values()].filter((result) => isGone(result, cluster.value)))
+    return clusterObservations(cluster, health.last(), at).map((result) => ({...result, at}))
   }
 
   /**
@@ -290,37 +290,41 @@ export class Monitor {
    */
   private own(kind: MonitoredKind, key: string, event: ProblemEvent, problem: string | undefined): Observation[] {
     const {health, timing} = this.autopilot
-    const one = monitored(kind, key)
-    return problem === undefined || (problem === '' && !health.last().has(one.name))
+    const subject = monitored(kind, key)
+    return problem === undefined || (problem === '' && !health.last().has(subject.name))
       ? []
-      : [{...one, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem})}]
+      : [{...subject, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem})}]
   }
 
-  private async service({checks, dependsOn, guest, name}: ServiceChecks, around: Surroundings): Promise<Observation> {
-    const place = guest && around.cluster && placeOf(guest, name, around.cluster)
-    const needed = [...dependsOn.map((one) => monitored('service', one)), ...(place?.dependsOn ?? [])]
+  private async service({checks, dependsOn, guest, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
+    const guestHealth = guest && context.cluster && guestState(guest, name, context.cluster)
+    const needed = [
+      ...dependsOn.map((dependency) => monitored('service', dependency)),
+      ...(guestHealth?.dependsOn ?? []),
+    ]
     const service = {...monitored('service', name), event: DOWN} as const
     // If the cluster is unreachable, the guest's state is unknown, so the service's other health checks decide.
-    const isKnown = around.cluster?.isOk() === true || checks.length === 0
-    const {clusterAt: at = this.autopilot.timing.now()} = around
-    if (place?.problem !== undefined && isKnown) return {...service, dependsOn: needed, at, problem: place.problem}
-    const probed = await this.probeAll(checks, needed, around)
+    const isKnown = context.cluster?.isOk() === true || checks.length === 0
+    const {clusterAt: at = this.autopilot.timing.now()} = context
+    if (guestHealth?.problem !== undefined && isKnown)
+      return {...service, dependsOn: needed, at, problem: guestHealth.problem}
+    const probed = await this.probeAll(checks, needed, context)
     return {...service, ...probed, ...(checks.length === 0 && {at})}
   }
 
-  private async external({external, name}: ServiceChecks, around: Surroundings): Promise<Observation> {
+  private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
     const checks = external === undefined ? [] : [external]
     return {
       ...monitored('external', name),
       event: 'external_access_failed',
-      ...(await this.probeAll(checks, [monitored('service', name), UPLINK], around)),
+      ...(await this.probeAll(checks, [monitored('service', name), UPLINK], context)),
     }
   }
 
   private async probeAll(
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
-    {offline}: Surroundings,
+    {offline}: CheckContext,
   ): Promise<Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>> {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
@@ -375,19 +379,20 @@ function alertFor({event, name, since, text: body}: HealthChange, subject: Monit
 /** Merges new health check results into the known results, and keeps the newer result for each name. */
 function newest(known: ReadonlyMap<string, Health>, results: Iterable<Health>): Map<string, Health> {
   const all = new Map(known)
-  for (const one of results) if (!isOlder(one.checkedAt, all.get(one.name), one.checkedAt)) all.set(one.name, one)
+  for (const result of results)
+    if (!isOlder(result.checkedAt, all.get(result.name), result.checkedAt)) all.set(result.name, result)
   return all
 }
 
 /** A selection of monitored services, nodes and storages, by name. */
-type Chosen = ReadonlyMap<string, Monitored>
+type Selection = ReadonlyMap<string, Monitored>
 
-const byName = (chosen: readonly Monitored[]): Chosen => new Map(chosen.map((one) => [one.name, one]))
+const byName = (chosen: readonly Monitored[]): Selection => new Map(chosen.map((subject) => [subject.name, subject]))
 
-const isAbout = (one: Monitored, service: string): boolean => serviceOf(one) === service
+const isAbout = (subject: Monitored, service: string): boolean => serviceOf(subject) === service
 
 /** Caches a result that several health checks share, such as the cluster's state. */
-class Memory<T> {
+class Cache<T> {
   #last: {readonly at: number; readonly value: PromiseLike<T>} | undefined
 
   constructor(
@@ -412,14 +417,14 @@ export function withDependencies(
   const names = new Set(chosen.map(({name}) => name))
   // A `Set` iterator also visits names that are added during the loop, so this collects indirect dependencies too.
   for (const name of names)
-    for (const needed of all.find((one) => one.name === name)?.dependsOn ?? []) names.add(needed)
+    for (const needed of all.find((service) => service.name === name)?.dependsOn ?? []) names.add(needed)
   return all.filter(({name}) => names.has(name))
 }
 
 const DOWN = 'service_down'
 
 /** Returns the node that a guest depends on, and a problem if the guest is not running. */
-function placeOf(
+function guestState(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,
   cluster: Result<ClusterFacts, Failure>,
@@ -440,7 +445,7 @@ function placeOf(
         // cannot be found by name is one of those nameless guests.
         const nameless = guests
           .unwrapOr([])
-          .filter((one) => guest.vmid === undefined && isNameUnknown(one) && one.type === type)
+          .filter((candidate) => guest.vmid === undefined && isNameUnknown(candidate) && candidate.type === type)
         return nameless.length === 0
           ? {dependsOn: [API], problem: message}
           : {dependsOn: nameless.map(({node}) => monitored('node', node)), problem: `the state of ${name} is unknown`}

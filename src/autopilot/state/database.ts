@@ -107,6 +107,12 @@ const MIGRATIONS = [
   `alter table daemons add column dashboard text;`,
   `alter table outbox add column severity text;
    alter table outbox add column next_step text;`,
+  // Two monitored subjects got clearer names. Their open alerts are stored under the name.
+  `update subjects set name = 'heartbeat URL' where key = 'health address for heartbeats';
+   update subjects set name = 'config' || substr(name, 10) where key glob 'health autopilot file *';
+   update outbox set subject = (select 'health ' || name from subjects where key = outbox.subject)
+     where subject in (select key from subjects where key glob 'health *' and key != 'health ' || name);
+   update subjects set key = 'health ' || name where key glob 'health *';`,
 ]
 
 const HOUR_MS = 3_600_000

@@ -74,6 +74,8 @@ export default class AutopilotNotify extends AutopilotCommand {
   private async sendSummary(autopilot: Autopilot, isDryRun = false): Promise<object> {
     const summary = await freshSummary(autopilot)
     if (!isDryRun) {
+      if (!autopilot.settings.channels.some(({on}) => on.has('summary')))
+        await this.warning('the summary is not sent, because no notification channel receives the event `summary`')
       autopilot.part(Outbox).queue(summary)
       await this.deliver(autopilot)
     }

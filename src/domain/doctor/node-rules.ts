@@ -14,7 +14,7 @@ import {
 import type {ClusterNode} from '../node/node.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
-import {shellLine, shellWord} from '../text/shell-words.js'
+import {shellLine} from '../text/shell-words.js'
 import {formatDuration} from '../time/duration.js'
 import {proxmox, type Diagnosis} from './finding.js'
 import {isEnterprise} from '../node/package-sources.js'

@@ -1,4 +1,4 @@
-import {okAsync, ResultAsync} from 'neverthrow'
+import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {switchToNoSubscription} from '../../domain/node/package-sources.js'
 import {NodeInfoRepository} from '../../repositories/node/info.js'

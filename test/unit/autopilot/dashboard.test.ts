@@ -31,10 +31,9 @@ import {autopilotSchema, keysAt, type RawCommon} from '../../../src/autopilot/fi
 import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
 import {recordStored} from '../../../src/autopilot/jobs/store.js'
 import {copyTargets, primaryTarget, type Target} from '../../../src/autopilot/settings/target.js'
-import {serviceNamed} from '../../helpers/autopilot/job-lab.js'
+import {backupFailed, serviceNamed} from '../../helpers/autopilot/job-lab.js'
 import {memoryDrivers, MemoryStorage} from '../../helpers/autopilot/memory-drivers.js'
 import {MemoryCredentials} from '../../helpers/autopilot/memory-credentials.js'
-import {backupFailed} from '../../helpers/autopilot/job-lab.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const TOKEN = 'k'.repeat(43)
@@ -424,7 +423,7 @@ describe('dashboard', () => {
     const problem = () => own.part(Checker).probe(check)
     expect(await problem()).to.equal(undefined)
     expect((await ask(`${pathname}/fail`, {}, {method: 'POST'})).status).to.equal(200)
-    expect(await problem()).to.equal('its script reports a failure')
+    expect(await problem()).to.equal('a script reported a failure to the push URL')
     expect((await ask(pathname, {})).status).to.equal(200)
     expect(await problem()).to.equal(undefined)
     expect((await ask('/push/wrong', {})).status).to.equal(404)

@@ -244,11 +244,11 @@ describe('messages', () => {
     }
     await beat(5)
     expect(home.messages.splice(0).map(({text, title}) => `${title}: ${text.split('\n')[0]}`)).to.deep.equal([
-      'address for heartbeats: down: the server returned 404',
+      'heartbeat URL: down: the server returned 404',
     ])
     status = 200
     await beat(5)
-    expect(home.titles()).to.deep.equal(['address for heartbeats: recovered'])
+    expect(home.titles()).to.deep.equal(['heartbeat URL: recovered'])
     server.close()
   })
 

@@ -48,7 +48,7 @@ describe('the state of an Unraid server', () => {
     [{disks: {disk1: {status: 'DISK_ODD'}}}, 'cannot check: disk1 (BIG_D1) has the unknown status "DISK_ODD"'],
     [{variables: {sbSyncErrs: '5'}}, 'the last parity check found 5 errors'],
     [{variables: {sbSyncErrs: '1', sbSyncExit: '-4'}}, 'the last parity check found 1 error'],
-    [{variables: {sbSyncExit: '-5'}}, 'the last parity check failed before its end'],
+    [{variables: {sbSyncExit: '-5'}}, 'the last parity check failed before it finished'],
   ]
   for (const [changes, problem] of faults) {
     it(`a server reports "${problem}" while its array works`, () => {

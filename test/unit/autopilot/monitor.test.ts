@@ -179,6 +179,24 @@ describe('monitoring', () => {
     ])
   })
 
+  it('blames a dead node for a storage that failed with it, but only until the node is back', async () => {
+    const db = service('db', {guest: {type: 'vm'}})
+    const nas = {node: 'pve1', storage: 'nas', shared: true, available: false, content: []}
+    const pve2 = (status: 'offline' | 'online') =>
+      lab.set(({nodes: [pve1]}) => ({nodes: [pve1!, {node: 'pve2', status}]}))
+    await lab.check(db)
+    pve2('offline')
+    lab.set(() => ({unavailable: [nas]}))
+    for (let minute = 0; minute < 10; minute++) await lab.check(db)
+    expect(lab.reported.splice(0)).to.deep.equal(['node pve2 node_down: pve2 is offline\nAffected: storage nas'])
+    lab.set(() => ({unavailable: [nas, {...nas, storage: 'later'}]}))
+    await lab.check(db)
+    expect(lab.reported.splice(0)).to.deep.equal(['storage later service_down: not available on pve1'])
+    pve2('online')
+    await lab.check(db)
+    expect(lab.reported).to.include('storage nas service_down: not available on pve1')
+  })
+
   it('blames the node for guests that have lost their names with it', async () => {
     const guests = ['web', 'git'].map((name) => service(name, {guest: {type: 'vm'}}))
     lab.set(({guests: [db, web], nodes: [pve1]}) => {

@@ -1,0 +1,179 @@
+import {Parser, type Command} from '@oclif/core'
+import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
+import fs from 'node:fs'
+import http from 'node:http'
+import type {AddressInfo} from 'node:net'
+import path from 'node:path'
+import {json} from 'node:stream/consumers'
+import {FINDING_KINDS} from '../../../../src/autopilot/catalog/records.js'
+import {healthStep, nextStep, splitAdvice, stateAlert} from '../../../../src/autopilot/channels/alert.js'
+import {CHANNELS} from '../../../../src/autopilot/channels/list.js'
+import {weeklySummary} from '../../../../src/autopilot/daemon/summary.js'
+import {DaemonRuns} from '../../../../src/autopilot/daemon/runs.js'
+import {findingAlert} from '../../../../src/autopilot/jobs/finding-alerts.js'
+import {doctorAlert} from '../../../../src/autopilot/monitoring/examination.js'
+import {monitored} from '../../../../src/autopilot/settings/monitored.js'
+import {updateFindings} from '../../../../src/domain/doctor/node-rules.js'
+import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+
+const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
+
+/** Splits the command of a next step with a real shell, and parses its words with the command that they name. */
+async function parseStep(step: string): Promise<string[]> {
+  const line = step.slice(step.indexOf(': homelab ') + ': homelab '.length)
+  const words = execFileSync('sh', ['-c', String.raw`printf '%s\0' ${line}`], {encoding: 'utf8'})
+    .split('\0')
+    .slice(0, -1)
+  const fileOf = (length: number): string => path.resolve('src/commands', `${words.slice(0, length).join('/')}.ts`)
+  const length = [4, 3, 2, 1].find((count) => fs.existsSync(fileOf(count)))
+  if (length === undefined) expect.fail(`not a command: ${step}`)
+  const {args, baseFlags, flags, strict} = (await import(fileOf(length))).default as typeof Command
+  await Parser.parse(words.slice(length), {args, flags: {...baseFlags, ...flags}, strict})
+  return words
+}
+
+describe('alerts', () => {
+  let lab: JobLab
+  beforeEach(async () => (lab = await JobLab.create()))
+
+  it('every kind of alert suggests one command that exists and accepts its arguments', async () => {
+    const subjects = [
+      'service',
+      'external',
+      'internet',
+      'api',
+      'node',
+      'storage',
+      'folder',
+      'file',
+      'heartbeat',
+    ] as const
+    const finding = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
+    const sources = [{path: '/a.list', index: 0, enabled: true, urls: ['https://enterprise.proxmox.com/debian/pve']}]
+    const [updates] = updateFindings(
+      ['pve1', 'pve2'].map((node) => ({node, sources, subscription: {status: 'notfound'}})),
+    )
+    await lab.night()
+    lab.source().failure = {kind: 'task-failed', message: HOSTILE}
+    await lab.nights(4)
+    await lab.scan()
+    const sent = (await lab.messages()).flatMap(({notifications}) => notifications)
+    const problems = sent.filter(({severity}) => severity !== 'info')
+    expect(problems.map(({event}) => event)).to.have.members(['backup_failed', 'backup_stale'])
+
+    const steps = new Set<string | undefined>([
+      ...problems.map((notification) => notification.nextStep),
+      ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
+      ...FINDING_KINDS.map(
+        (kind) => findingAlert(lab.autopilot, {...finding, kind, nextStep: 'Check the disk'}).nextStep,
+      ),
+      doctorAlert('updates', {...updates!, check: 'updates'}).nextStep,
+      doctorAlert('pools', {...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
+      stateAlert('the disk is full').nextStep,
+      weeklySummary(lab.autopilot).nextStep,
+    ])
+    expect(steps).to.include('To fix it: homelab proxmox node no-subscription pve1 pve2')
+    for (const step of steps) expect(await parseStep(step!), step).not.to.include('delete')
+  })
+
+  it('a hostile name in a next step stays one argument', async () => {
+    const step = nextStep('To see more', 'autopilot', 'check', HOSTILE)
+    expect(await parseStep(step)).to.deep.equal(['autopilot', 'check', HOSTILE])
+    expect(splitAdvice(step).step).to.equal(step)
+  })
+
+  it('advice with a loop, a pipe or a chain of commands gives no next step', () => {
+    for (const command of [
+      'for n in a b; do homelab doctor; done',
+      'homelab doctor | less',
+      'homelab doctor && reboot',
+    ])
+      expect(splitAdvice(`Check the disk. Run: ${command}`), command).to.deep.equal({explanations: ['Check the disk.']})
+  })
+
+  it('advice with two commands keeps the first command and the other sentences', () => {
+    const advice = 'The node is empty. To fix it: homelab doctor. To continue: homelab autopilot resume 1\nAsk Ann'
+    expect(splitAdvice(advice)).to.deep.equal({
+      explanations: ['The node is empty.', 'Ask Ann'],
+      step: 'To fix it: homelab doctor',
+    })
+  })
+
+  it('channels derive their priority from the severity, and link to the dashboard', async () => {
+    const bodies: unknown[] = []
+    const server = http.createServer(async (request, response) => {
+      bodies.push(await json(request))
+      response.end()
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/topic`
+    const link = 'https://lab.lan/services/db'
+    for (const kind of CHANNELS.filter(({type}) => ['gotify', 'ntfy', 'telegram'].includes(type))) {
+      for (const severity of ['critical', 'warning', 'info'] as const) {
+        const message = {id: '1', title: 'db', text: 'x', severity, problem: true, notifications: [], url: link}
+        await kind.send({url, chat_id: 1}, message, {programs: lab.autopilot.programs})
+      }
+    }
+
+    server.close()
+    const sent = bodies as {priority?: number; disable_notification?: boolean; click?: string}[]
+    const priorities = sent.map((body) => body.priority ?? body.disable_notification)
+    expect(priorities).to.deep.equal([4, 3, 2, 8, 5, 2, false, false, true])
+    expect(sent[0]?.click).to.equal(link)
+  })
+
+  it('links use the address of the daemon, or dashboard.url without its login and query', async () => {
+    lab.state.daemons.register(lab.settings.file)
+    lab.state.daemons.setDashboard({urls: ['https://10.0.0.5:8417']})
+    lab.outbox.queue(backupFailed('db@usb', 'the disk is full'))
+    expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://10.0.0.5:8417/services/db'])
+    lab.configure({dashboardUrl: 'https://ann:secret@lab.lan/home?token=secret'})
+    lab.outbox.queue(backupFailed('node pve1', 'no answer'))
+    expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://lab.lan/home/'])
+  })
+
+  it('alerts that an earlier version queued are sent with a severity and a next step', async () => {
+    const at = lab.clock.now()
+    const turns = [{at, event: 'node_down', text: 'pve2 is offline'} as const]
+    lab.state.messages.putSubject({key: 'health node pve2', file: lab.settings.file, name: 'node pve2', turns})
+    const columns = '(id, channel, event, service, text, created_at, not_before)'
+    lab.database.run(`insert into outbox ${columns} values ('1', 'phone', 'update_available', 'db', 'x', ?, ?)`, at, at)
+    const [update, outage] = await lab.messages()
+    expect([update?.severity, outage?.severity]).to.deep.equal(['info', 'critical'])
+    expect(outage?.text).to.match(/\nTo see more: homelab autopilot status$/)
+  })
+
+  it('the weekly summary counts only intact backups and copies, and lists open problems', async () => {
+    lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
+    lab.addCopies()
+    lab.source('git').failure = {kind: 'task-failed', message: 'the disk is full'}
+    await lab.night()
+    const {body, title} = weeklySummary(lab.autopilot)
+    expect(title).to.equal('1 open problem')
+    expect(body.split('\n')).to.deep.equal([
+      'Backed up: 1 of 2 services. Missing: git.',
+      'Copied to usb: 1 of 2 services. Missing: git.',
+      'Restore tests: none in the last 7 days.',
+      'Open problems:',
+      '- git: the disk is full',
+    ])
+    lab.primary.replicas.length = 0
+    await lab.scan()
+    expect(weeklySummary(lab.autopilot).body).to.contain('Backed up: 0 of 2 services.')
+  })
+
+  it('the weekly summary is sent once per week at low priority, also across restarts', async () => {
+    const severities: string[] = []
+    for (let day = 0; day < 14; day++) {
+      lab.configure({})
+      const runs = new DaemonRuns(lab.autopilot, () => {})
+      // The work is never started, as if the daemon were killed right after it recorded the job.
+      runs.due(runs.jobs.find(({name}) => name === 'summary')!)
+      severities.push(...(await lab.messages()).map(({severity}) => severity))
+      lab.clock.advance(DAY_MS)
+    }
+
+    expect(severities).to.deep.equal(['info', 'info'])
+  })
+})

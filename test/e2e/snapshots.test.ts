@@ -198,7 +198,7 @@ describe('snapshots', () => {
     expect((await refused(5, 'diff', 'web', 'nothing')).code).to.equal('not-found')
     expect((await refused(2, 'rollback', 'web', 'before')).hint).to.contain('--yes')
     expect((await refused(2, 'delete', 'web', 'before')).hint).to.contain('--yes')
-    expect((await refused(2, 'rollback', 'web')).message).to.contain('no snapshot')
+    expect((await refused(2, 'rollback', 'web')).message).to.contain('missing snapshot name')
     expect((await refused(2, 'delete', 'web', 'before', 'after', '--no-wait', '--yes')).hint).to.contain('--no-wait')
 
     guests().update(100, {config: {...guest(100).config, lock: 'backup'}})

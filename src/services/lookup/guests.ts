@@ -87,7 +87,10 @@ export class GuestService extends Service {
   }
 }
 
-/** Reports the status as `unknown` if it cannot be read after a successful change, instead of failing. */
+/**
+ * Reports the status as `unknown` if the server does not respond after a successful change. Passes on any other
+ * failure.
+ */
 export function orUnknown(failed: Failure): Result<string, Failure> {
   return leavesOpen(failed) ? ok('unknown') : err(failed)
 }

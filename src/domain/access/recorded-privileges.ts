@@ -193,6 +193,7 @@ proxmox node drain: / Sys.Audit, /nodes Sys.Audit, /storage Datastore.Audit, /vm
 proxmox node list: /nodes Sys.Audit
 proxmox node maintenance off: ?
 proxmox node maintenance on: ?
+proxmox node no-subscription: /nodes Sys.Audit, /nodes Sys.Modify
 proxmox node reboot: ?
 proxmox node return: ?
 proxmox node services --columns: /nodes Sys.Audit

@@ -163,6 +163,8 @@ describe('dashboard', () => {
       // What is still being found out appears later, and belongs to the page.
       await page.waitForSelector('[data-busy]', {state: 'detached'})
       await page.evaluate(axe.source)
+      if (address === 'backups')
+        expect(await page.locator('.survival th').allTextContents()).to.include.members(['nas', 'pve1', 'usb'])
       if (/^services\/git(\?|$)/.test(address)) await page.waitForSelector('.uplot')
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({colorScheme})

@@ -24,13 +24,9 @@ import type {Site} from './site.js'
 const ICON =
   '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><rect width="16" height="16" rx="4" fill="#1f6f5c"/><path d="M4 12V7l4-3.5L12 7v5z" fill="#fff"/></svg>'
 const NOT_FOUND = failure('not-found', 'this page does not exist')
-const INTERNAL_ERROR = failure(
-  'unexpected',
-  'the dashboard could not handle this request because of an internal error',
-  {
-    hint: 'To see the error: homelab autopilot logs',
-  },
-)
+const INTERNAL_ERROR = failure('unexpected', 'the dashboard had an internal error', {
+  hint: 'To see the error: homelab autopilot logs',
+})
 
 /** Creates the web application with the pages, the API and the metrics. */
 export function dashboard(autopilot: Autopilot, site: Site): Hono {

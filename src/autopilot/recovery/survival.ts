@@ -44,14 +44,27 @@ export class Survival {
     const cluster = await readClusterMap(this.autopilot)
     const unknown = ({message}: Failure): Survivor[] =>
       services.map(({name}) => ({service: name, state: 'unknown', problem: message}))
-    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const known = knownNames(services.map((service) => this.#placement(service, locations, [])))
-    return Promise.all(
-      [...new Set([HERE, HOME, COMPROMISED, ...known])].map(async (lost) => {
+    const general = await Promise.all(
+      [HERE, HOME, COMPROMISED].map(async (lost) => {
         const result = await this.#after(services, lost, cluster)
         return {lost, survivors: result.isOk() ? result.value : unknown(result.error)}
       }),
     )
+    if (cluster.isErr() && services.some((service) => isInCluster(service))) return general
+
+    // All remaining locations share one list of placements, because each placement reads the catalog.
+    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
+    const unprinted = await unprintedPasswords(this.autopilot)
+    const placements = services.map((service) => this.#placement(service, locations, unprinted))
+    const remaining = knownNames(placements).filter((name) => !general.some(({lost}) => lost === name))
+    const specific = remaining.map((lost) => {
+      const allLost = lostTogether(lost, locations)
+      return {
+        lost,
+        survivors: placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now())),
+      }
+    })
+    return [...general, ...specific]
   }
 
   async #after(

@@ -206,6 +206,15 @@ describe('pages of the dashboard', () => {
       .and.match(/Uses about 2 GiB\. Forecast: \d/)
   })
 
+  it('the backups page does not show an outdated survival result while it computes a new one', async () => {
+    const survivors = [{service: 'db', state: 'ok', isThere: true}] as const
+    ;(Survival.prototype.scenarios as sinon.SinonStub).resolves([{lost: 'pve2', survivors}])
+    while (!(await get('/backups')).includes('No service is affected')) await new Promise(setImmediate)
+    ;(Survival.prototype.scenarios as sinon.SinonStub).returns(new Promise(() => {}))
+    ;(autopilot.timing as FakeClock).advance(DAY_MS)
+    expect(await get('/backups')).not.to.contain('No service is affected')
+  })
+
   it('the alerts page keeps the title and the line breaks, and lists an alert once for all channels', async () => {
     const text = 'the disk is full\nTo retry: homelab autopilot backup run db'
     const alert = {id: '1', event: 'backup_failed', severity: 'critical', service: 'db', text, createdAt: NOW} as const

@@ -16,10 +16,13 @@ export class BackgroundValue<T> {
     private readonly options: BackgroundOptions,
   ) {}
 
-  /** Returns the cached value, or undefined until the first computation has finished. */
+  /** Returns the cached value, or undefined while no recent computation has finished. */
   latest(): T | undefined {
     const {clock, maxAgeMs, onError} = this.options
-    if (Math.abs(clock.now() - this.#startedAt) >= maxAgeMs) {
+    const age = Math.abs(clock.now() - this.#startedAt)
+    // After a long time without requests, a placeholder is better than a result that may no longer be true.
+    if (age >= 2 * maxAgeMs) this.#value = undefined
+    if (age >= maxAgeMs) {
       this.#startedAt = clock.now()
       this.compute().then((value) => (this.#value = value), onError)
     }

@@ -153,6 +153,7 @@ export class Facts {
     return [...problems, ...healthRows(others, this.uptime())]
   }
 
+  /** Returns the status, backups, runs and health history of a service. Fails with `not-found` if there is no such service. */
   service(name: string, range: Range): Result<ServiceDetails, Failure> {
     const [row] = this.services(name)
     if (row === undefined) return err(failure('not-found', `service "${name}" not found`))
@@ -223,6 +224,7 @@ export class Facts {
     return runHistory(this.autopilot.state, limit).map((row) => ({...row, active: active.has(row.run)}))
   }
 
+  /** Returns a run with its steps. Fails with `not-found` if there is no such run. */
   run(id: string): Result<RunDetails, Failure> {
     const {state} = this.autopilot
     return runSteps(state, id).andThen((steps) => {

@@ -57,8 +57,9 @@ async function captureTerminal(browser) {
 }
 
 async function captureDashboard(browser) {
+  homelab(...'proxmox storage add nfs attic --server 192.0.2.5 --export /backups --content backup'.split(' '))
+  homelab('autopilot', 'add', 'copy', 'attic')
   homelab('autopilot', 'backup', 'run')
-  homelab('autopilot', 'backup', 'copy')
   homelab('autopilot', 'restore-test', ...TESTED_SERVICES)
   homelab('autopilot', 'check')
   const daemon = spawn('homelab', ['autopilot', 'serve', '--listen', '127.0.0.1:0'], {cwd: home, env})
@@ -66,7 +67,7 @@ async function captureDashboard(browser) {
     const [firstLine] = await once(daemon.stdout, 'data')
     const [address] = /http\S+/.exec(String(firstLine))
     const token = fs.readFileSync(path.join(home, '.local/share/homelab/autopilot/dashboard-token'), 'utf8').trim()
-    const page = await browser.newPage({deviceScaleFactor: 2, viewport: {width: 1100, height: 630}})
+    const page = await browser.newPage({deviceScaleFactor: 2, viewport: {width: 1100, height: 660}})
     await page.goto(`${address}?token=${token}`)
     await page.waitForSelector('.services')
     await page.waitForSelector('[data-busy]', {state: 'detached'})
@@ -86,7 +87,6 @@ try {
   homelab('simulator', 'start', '--speed', '40')
   homelab('autopilot', 'init')
   await captureTerminal(browser)
-  homelab('autopilot', 'add', 'copy', 'local', '--name', 'attic')
   await captureDashboard(browser)
 } finally {
   await browser.close()

@@ -78,24 +78,24 @@ export async function startUnit(
   programs: Programs,
   {env, uid}: Pick<AppEnvironment, 'env' | 'uid'>,
 ): Promise<Result<string | undefined, Failure>> {
-  const user = shellWord(env['USER'] ?? String(uid))
-  const fix = `sudo loginctl enable-linger ${user}`
-  for (const line of next) {
+  for (const line of next.filter((command) => command !== LINGER)) {
     const done = await programs.run({command: 'sh', args: ['-c', line]})
-    if (done.isOk()) continue
-    if (line !== LINGER) {
+    if (done.isErr()) {
       const hint = `The unit is written, but the service is not running. To start it: ${next.join('; ')}`
       return err({...done.error, hint})
     }
-
-    const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
-    if (shown.unwrapOr('').trim() === 'Linger=yes') continue
-    return ok(
-      `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${done.error.message}). To fix that: ${fix}`,
-    )
   }
 
-  return ok(undefined)
+  if (!next.includes(LINGER)) return ok(undefined)
+  const enabled = await programs.run({command: 'loginctl', args: ['enable-linger']})
+  // The exit code proves nothing: lingering may have been on already.
+  const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
+  if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
+  const reason = enabled.isErr() ? enabled.error.message : 'loginctl does not report it as on'
+  const fix = `sudo loginctl enable-linger ${shellWord(env['USER'] ?? String(uid))}`
+  return ok(
+    `the autopilot will stop when you log out and will not start at boot, because lingering could not be enabled (${reason}). To fix that: ${fix}`,
+  )
 }
 
 /**

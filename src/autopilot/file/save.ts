@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {approvedProject, changedSinceApproval} from '../../config/approved-copy.js'
 import {digestOf, isFile} from '../../config/autopilot-files.js'
 import {withFileLock} from '../../config/file-lock.js'
@@ -9,6 +9,7 @@ import {approve} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
+import {existingText, writeAutopilotFile} from './load.js'
 
 /**
  * Changes a config file or its `services.d` while no other command does. An approved project stays approved, because the user has
@@ -20,6 +21,7 @@ export function changeConfig<T>(
   environment: AppEnvironment,
   change: () => PromiseLike<Result<T, Failure>> | Result<T, Failure>,
 ): ResultAsync<T, Failure> {
+  fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
   return withFileLock(`${file}.lock`, async () => {
     const wasApproved = approvedProject(file, environment)?.isCurrent === true
     try {
@@ -51,6 +53,26 @@ export function checkEditable(file: string, environment: AppEnvironment): Result
 function unwritable(file: string, error: unknown): Failure {
   return failure('config-invalid', `cannot write ${file}: ${(error as Error).message}`, {
     hint: 'Check the free space, and run the command as the owner of the config folder',
+  })
+}
+
+/**
+ * Replaces the text of a config file, and returns the path of its backup. Fails with `conflict` if the file no longer has the
+ * `expected` text, and otherwise like `changeConfig`.
+ * @param expected undefined if the file must not exist
+ * @param now ms since the epoch
+ */
+export function replaceConfig(
+  file: string,
+  {expected, text}: {readonly expected: string | undefined; readonly text: string},
+  now: number,
+  environment: AppEnvironment,
+): ResultAsync<string | undefined, Failure> {
+  return changeConfig(file, environment, () => {
+    if (existingText(file) === expected) return ok(writeAutopilotFile(file, text, now, environment))
+    return fail('conflict', `${file} was changed in the meantime, so nothing was saved`, {
+      hint: 'Run the command again',
+    })
   })
 }
 

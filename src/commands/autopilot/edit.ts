@@ -1,12 +1,11 @@
 import path from 'node:path'
-import {ok} from 'neverthrow'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {existingText, findAutopilotFile, writeAutopilotFile} from '../../autopilot/file/load.js'
-import {changeConfig, checkEditable} from '../../autopilot/file/save.js'
+import {findAutopilotFile} from '../../autopilot/file/load.js'
+import {checkEditable, replaceConfig} from '../../autopilot/file/save.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import type {Failure} from '../../domain/failure.js'
 
 export default class AutopilotEdit extends AutopilotCommand {
   static override summary = 'Edit the autopilot config file, and validate it before saving.'
@@ -34,13 +33,7 @@ export default class AutopilotEdit extends AutopilotCommand {
       return this.present({file, changed: false}, {text: 'nothing was changed', nameKey: 'file'})
     }
 
-    const saved = await changeConfig(file, environment, () =>
-      existingText(file) === before
-        ? ok(writeAutopilotFile(file, text, this.runtime.now(), environment))
-        : fail('conflict', `${file} was changed while you were editing it`, {
-            hint: 'Run the command again, and repeat your changes',
-          }),
-    )
+    const saved = await replaceConfig(file, {expected: before, text}, this.runtime.now(), environment)
     if (saved.isErr()) this.failAndKeepText(saved.error)
     await this.edited?.discard()
     if (saved.value !== undefined) this.note(`the previous version is in ${saved.value}`)

@@ -17,6 +17,9 @@ import {destinationsOf} from '../../settings/target.js'
 import {doesAnswer, isSameAddress} from '../../state/backup-folder.js'
 import {checkWritable, isSameDisk, localPath} from './folders.js'
 
+/** The `max_age` of a disk that is connected about once a week. */
+export const REMOVABLE_MAX_AGE = '10d'
+
 /** A destination for copies, with the config key that its address belongs under. */
 export interface CopyAddress {
   readonly key: 'repository' | 'root' | 'storage'

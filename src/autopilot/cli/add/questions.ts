@@ -48,6 +48,15 @@ export function destinationQuestion(key: string, environment: AppEnvironment): Q
   }
 }
 
+export const removableQuestion: Question = {
+  key: '--removable',
+  ask: 'Is the disk always connected?',
+  choices: () => [
+    {value: '', text: 'Always', details: 'a missing disk is reported as a problem'},
+    {value: 'yes', text: 'Now and then', details: 'you get an alert when its newest copy is too old'},
+  ],
+}
+
 export function ntfyServerQuestion(key: string): Question {
   return {
     ...typedAnswer,
@@ -65,15 +74,7 @@ export function copyQuestions(typed: Typed, environment: AppEnvironment): Questi
   const isFolder = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.key === 'root'
   const questions: Question[] = [
     destinationQuestion('destination', environment),
-    {
-      key: '--removable',
-      ask: 'Is the disk always connected?',
-      when: isFolder,
-      choices: () => [
-        {value: '', text: 'Always', details: 'a missing disk is reported as a problem'},
-        {value: 'yes', text: 'Now and then', details: 'you get an alert when its newest copy is too old'},
-      ],
-    },
+    {...removableQuestion, when: isFolder},
     {
       key: '--encrypt',
       ask: 'Encrypt the copies?',

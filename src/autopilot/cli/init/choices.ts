@@ -1,50 +1,55 @@
-import {randomBytes} from 'node:crypto'
-import fs from 'node:fs'
 import path from 'node:path'
-import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
-import {replaceFile} from '../../../config/replace-file.js'
-import type {DraftChoices} from '../../file/draft.js'
+import {ok, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {Secret} from '../../../domain/text/secret.js'
+import {unusedSecretFile, writeSecret} from '../../file/save.js'
+import type {Fields} from '../../services/kind.js'
+import {newTopicUrl} from '../add/alert.js'
+import {newRepositoryPassword, parseDestination, REMOVABLE_MAX_AGE} from '../add/copy.js'
 
-/** Letters and digits that are easy to tell apart, because the topic is typed on a phone. */
-const LETTERS = 'abcdefghijkmnpqrstuvwxyz23456789'
-
-/** The flags about messages and copies. */
-export interface Given {
+/** The flags of `autopilot init` about alerts and copies. */
+export interface ChoiceFlags {
   readonly notify?: 'mail' | 'phone' | undefined
+  readonly 'ntfy-server'?: string | undefined
   readonly 'mail-to'?: string | undefined
   readonly 'mail-server'?: string | undefined
   readonly 'mail-user'?: string | undefined
   readonly 'mail-password-file'?: string | undefined
   readonly 'copy-to'?: string | undefined
+  readonly removable?: boolean | undefined
 }
 
-type Channels = NonNullable<DraftChoices['channels']>
+/** A new ntfy topic, and the file that holds its URL. */
+export interface Topic {
+  readonly url: Secret
+  readonly file: string
+}
 
-/** Keeps a secret in a file of its own, so that the autopilot file can be shown. Returns the path. */
+/** Saves a secret in a new file, so that the config file can be shown. Returns the path. */
 export function keepSecret(name: string, value: string, environment: AppEnvironment): string {
-  const file = path.join(secretsFolder(environment), name)
-  fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
-  replaceFile(file, `${value}\n`, environment.unique())
+  const file = unusedSecretFile(name, environment)
+  writeSecret(file, value, environment)
   return file
 }
 
-/**
- * Returns the channel for messages.
- * @param password for the mail server; absent if it needs none, or has a file
- */
-export function channelsOf(given: Given, password: string | undefined, environment: AppEnvironment): Channels {
-  if (given.notify === 'phone') {
-    // Whoever knows the topic can read the messages, so it cannot be guessed.
-    const letters = Array.from(randomBytes(12), (byte) => LETTERS[byte % LETTERS.length])
-    const topic = `homelab-${letters.join('').replaceAll(/.{4}(?=.)/g, '$&-')}`
-    return [{type: 'ntfy', url_file: keepSecret('autopilot-ntfy', `https://ntfy.sh/${topic}`, environment)}]
-  }
+/** Creates and saves an ntfy topic, if the flags ask for one. Fails with `usage` if the server is invalid. */
+export function createTopic(flags: ChoiceFlags, environment: AppEnvironment): Result<Topic | undefined, Failure> {
+  const {notify, 'ntfy-server': server} = flags
+  if (notify !== 'phone' && server === undefined) return ok(undefined)
+  return newTopicUrl(server).map((url) => ({url, file: keepSecret('autopilot-ntfy', url.reveal(), environment)}))
+}
 
-  if (given.notify !== 'mail') return []
-  const {'mail-password-file': file, 'mail-server': server = '', 'mail-to': to = ''} = given
-  const user = given['mail-user'] ?? to
+/**
+ * Returns the email channel, if the flags ask for one.
+ * @param password the typed SMTP password; undefined if the server needs none, or if a flag names its file
+ */
+export function mailChannels(flags: ChoiceFlags, password: string | undefined, environment: AppEnvironment): Fields[] {
+  if (flags.notify !== 'mail') return []
+  const {'mail-password-file': file, 'mail-server': server = '', 'mail-to': to = ''} = flags
+  const user = flags['mail-user'] ?? to
   const [host, port] = server.split(':')
-  const kept =
+  const passwordFile =
     password === undefined
       ? file && path.resolve(environment.cwd, file)
       : keepSecret('autopilot-mail', password, environment)
@@ -53,30 +58,21 @@ export function channelsOf(given: Given, password: string | undefined, environme
       type: 'email',
       smtp_host: host,
       ...(port !== undefined && {smtp_port: Number(port)}),
-      ...(kept !== undefined && {smtp_user: user, smtp_password_file: kept}),
+      ...(passwordFile !== undefined && {smtp_user: user, smtp_password_file: passwordFile}),
       from: user.includes('@') ? user : to,
       to,
     },
   ]
 }
 
-/** Returns the further place for backups. */
-export function copiesOf({'copy-to': to}: Given, environment: AppEnvironment): NonNullable<DraftChoices['copies']> {
-  if (to === undefined) return []
-  if (path.isAbsolute(to)) return [{name: 'disk', root: to}]
-  if (!to.includes(':')) return [{name: to, storage: to}]
-  const password = keepSecret('autopilot-copies', randomBytes(24).toString('base64url'), environment)
-  return [{name: 'elsewhere', repository: to, repository_password_file: password}]
-}
-
-/** What a phone has to subscribe to, and the file with the whole address. */
-export interface Topic {
-  readonly name: string
-  readonly file: string
-}
-
-export function topicOf([channel]: Channels): Topic | undefined {
-  const file = channel?.['url_file']
-  if (typeof file !== 'string') return undefined
-  return {file, name: fs.readFileSync(file, 'utf8').trim().split('/').at(-1) ?? ''}
+/** Returns the entry for `backup.copies`, if the flags ask for one. Fails with `usage` if its URL contains a password. */
+export function copiesOf(flags: ChoiceFlags, environment: AppEnvironment): Result<Fields[], Failure> {
+  if (flags['copy-to'] === undefined) return ok([])
+  const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
+  return parseDestination(flags['copy-to'], environment).map(({address, key}) => {
+    if (key === 'root') return [{name: 'disk', root: address, ...options}]
+    if (key === 'storage') return [{name: address, storage: address, ...options}]
+    const passwordFile = keepSecret('autopilot-copies', newRepositoryPassword().reveal(), environment)
+    return [{name: 'elsewhere', repository: address, repository_password_file: passwordFile, ...options}]
+  })
 }

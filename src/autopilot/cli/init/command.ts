@@ -1,52 +1,44 @@
-import {ok} from 'neverthrow'
-import {dictionary} from '../../../domain/dictionary.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import {loadContext} from '../../../cli/connect.js'
 import type {Question} from '../../../cli/terminal/questions.js'
-import {approvedProject} from '../../../config/approved-copy.js'
-import {digestOf} from '../../../config/autopilot-files.js'
-import {approve} from '../../../config/project-approval.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {byVmid} from '../../../domain/guest.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {lackText} from '../../estimate/room.js'
 import {StorageEstimates} from '../../estimate/storage.js'
-import {declarationsOf, draftText, inline, servicesOnHosts} from '../../file/draft.js'
+import {declarationsOf, draftText, inline} from '../../file/draft.js'
 import {withServices} from '../../file/edit.js'
-import {existingText, newAutopilotFile, writeAutopilotFile} from '../../file/load.js'
+import {existingText, findAutopilotFile, newAutopilotFile} from '../../file/load.js'
 import {refreshText} from '../../file/refresh.js'
-import type {FoundService, HostSetup} from '../../hosts/kind.js'
+import {replaceConfig} from '../../file/save.js'
+import type {FoundService} from '../../hosts/kind.js'
 import {AutopilotInventory} from '../../hosts/proxmox.js'
-import {programEnvironment} from '../../programs/environment.js'
-import {Programs} from '../../programs/program.js'
-import {isInCluster} from '../../settings/target.js'
-import type {AutopilotSettings} from '../../settings/settings.js'
-import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
-import {AutopilotCommand} from '../command.js'
-import {programFor} from '../deploy/place.js'
-import {reportSpace, reportUncovered} from '../findings.js'
-import {hasSystemd} from '../install.js'
-import {databaseLines} from '../output/databases.js'
-import {isSimulated, simulatedHosts} from '../simulation.js'
-import {sendTestMessage} from '../test-message.js'
-import {capacityLine} from './backend.js'
-import type {Given, Topic} from './choices.js'
-import {proposeDatabases} from './databases.js'
-import {esxiLogin, type EsxiFlags} from './esxi-login.js'
 import {uncoveredData} from '../../services/uncovered.js'
+import type {AutopilotSettings} from '../../settings/settings.js'
+import {isInCluster} from '../../settings/target.js'
+import {sendTestAlert} from '../add/alert.js'
+import {prepareDestination, sharedDiskWarning} from '../add/copy.js'
+import {clusterMismatch, currentContext, type ClusterMismatch} from '../cluster-context.js'
+import {reportSpace, reportUncovered} from '../findings.js'
+import {capacityLine} from './backend.js'
+import type {ChoiceFlags, Topic} from './choices.js'
+import {DiscoveryCommand} from './discovery-command.js'
 import {newOnHosts} from './new-on-hosts.js'
+import {nextSteps} from './next-steps.js'
 import {spaceFor, type Surroundings} from './space.js'
-
-type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
-
-/** Questions that have no flag themselves, with that of the question after them. */
-const LEADS_TO = dictionary<string>({'?guests': '--except', '?copy': '--copy-to'})
+import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
 
 const WITHOUT_CLUSTER =
-  'to back up Docker applications and folders without Proxmox VE: homelab autopilot init --root /mnt/backups --host localhost'
+  'no Proxmox VE cluster is connected, so this setup is for folders.\nTo include VMs and containers, first run: homelab auth login'
 
-/** Base of the command that writes the autopilot file. */
-export abstract class InitCommand extends AutopilotCommand {
+/** What `autopilot init` did with the config file, for the JSON output and for people. */
+export interface Written {
+  readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
+  readonly summary: string
+}
+
+/** Base of the command that writes the config file. */
+export abstract class InitCommand extends DiscoveryCommand {
   /** True if the user has answered questions, and wants to see the result before it is written. */
   protected isAsked = false
   protected override readonly needsCurrentFile = true
@@ -54,19 +46,16 @@ export abstract class InitCommand extends AutopilotCommand {
   private around: Surroundings | undefined
 
   /** Questions are asked about a new file only. */
-  protected override async questions({flags}: Typed): Promise<readonly Question[]> {
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    const {flags} = typed
     const file = newAutopilotFile(this.environment, flags['file'] as string | undefined)
     if (flags['yes'] === true || (flags['replace'] !== true && existingText(file) !== undefined)) return []
     const {initQuestions} = await import('./questions.js')
     const context = await currentContext(this.environment, flags['context'] as string | undefined)
-    const isOnlyFiles = context === undefined && (flags['host'] !== undefined || flags['root'] !== undefined)
     this.isAsked = true
-    if (context === undefined && !isOnlyFiles) this.note(WITHOUT_CLUSTER)
-    this.around = isOnlyFiles ? undefined : await this.surroundings(file)
-    const isOpen = (flag: string): boolean => flags[flag.slice(2)] === undefined
-    return initQuestions(this.around, flags['except'] as string[] | undefined).filter(({key}) =>
-      isOpen(LEADS_TO[key] ?? key),
-    )
+    if (context === undefined) this.note(WITHOUT_CLUSTER)
+    else this.around = await this.surroundings(file)
+    return initQuestions(this.around, typed, this.environment)
   }
 
   /** Estimates what the backups need, as if the default answers were given. */
@@ -112,59 +101,8 @@ export abstract class InitCommand extends AutopilotCommand {
     for (const line of lines) if (line !== undefined) this.note(line)
   }
 
-  /** Finds the services on hosts for `--host`. */
-  protected async onHosts(file: string, hosts: readonly string[], flags: HostFlags): Promise<readonly FoundService[]> {
-    const place = {file, uid: this.environment.uid}
-    const isSimulator = hosts.length > 0 && (await this.usesSimulator())
-    const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
-    const programs = this.programs.withSimulation(() => simulated)
-    const setup = await this.hostSetup(file, hosts.length > 0 && !flags.replace, flags)
-    const found = await this.unwrap(servicesOnHosts(hosts, programs, place, setup))
-    for (const [host, services] of found)
-      if (services.length === 0) this.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
-    return this.withDatabases(file, [...found.values()].flat(), programs)
-  }
-
-  /** @param usesFile true if the hosts in an existing config file keep their logins */
-  private async hostSetup(file: string, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
-    const {environment, prompt, runtime, signal} = this
-    const existing = usesFile && existingText(file) !== undefined ? await this.unwrap(this.load({file})) : undefined
-    const hosts = [...(existing?.esxiHosts ?? [])]
-    const note = (text: string): void => this.note(text)
-    return {
-      clock: runtime,
-      signal,
-      esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal}),
-      warn: (text) => this.warning(text),
-    }
-  }
-
-  /** Says which databases the services have, and adds the setting that some of them need. */
-  private async withDatabases(
-    file: string,
-    hosted: readonly FoundService[],
-    programs: Programs,
-  ): Promise<FoundService[]> {
-    if (hosted.length === 0) return []
-    const draft = await this.load({file, text: draftText(undefined, {hosted, root: '/'})})
-    const completed: FoundService[] = []
-    for (const [index, found] of hosted.entries()) {
-      const service = draft.unwrapOr(undefined)?.services[index]
-      this.progress.start(`look for databases in ${found.name}`)
-      const proposal = service && (await proposeDatabases(service, programs))
-      this.progress.stop()
-      if (proposal?.isErr() === true) await this.warning(proposal.error.message)
-      const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
-      if (found.note !== undefined) this.note(`${service?.name ?? found.name}: ${found.note}`)
-      for (const line of databaseLines(service?.name ?? found.name, plans)) this.note(line)
-      completed.push(isPaused ? {...found, consistency: 'pause'} : found)
-    }
-
-    return completed
-  }
-
   /** Asks for the password of the mail server; absent if there is a file with it, or the server needs none. */
-  protected async mailPassword(given: Given): Promise<string | undefined> {
+  protected async mailPassword(given: ChoiceFlags): Promise<string | undefined> {
     const {'mail-password-file': file, 'mail-server': server, 'mail-to': to, 'mail-user': user = to, notify} = given
     if (notify !== 'mail') return undefined
     if (server === undefined || to === undefined)
@@ -174,44 +112,42 @@ export abstract class InitCommand extends AutopilotCommand {
     return (await this.unwrap(this.prompt.secret(question, '--mail-password-file'))).reveal() || undefined
   }
 
-  /** Sends a test message to the channel of a new file. */
-  protected async tryChannel({channels: [channel]}: AutopilotSettings, topic: Topic | undefined): Promise<void> {
-    if (channel === undefined) return
-    if (topic !== undefined) {
-      // Whoever knows the topic can read the messages, and other output than that of a terminal may be kept.
-      const shown = this.runtime.stderr.isTTY ? topic.name : `see ${topic.file}`
-      this.note(`install the app ntfy on your phone, and subscribe there to this topic:\n  ${shown}`)
-      const isReady =
-        !this.isAsked || (await this.unwrap(this.prompt.confirm('Send a test message now?', '--yes', true)))
-      if (!isReady) return
+  /** Sends a test alert through each channel of a new config file. A failure only causes a warning. */
+  protected async testChannels({channels}: AutopilotSettings, topic: Topic | undefined): Promise<void> {
+    if (topic !== undefined && !this.runtime.stderr.isTTY)
+      this.note(`install the ntfy app on your phone, and subscribe to the topic in ${topic.file}`)
+    for (const channel of channels) {
+      const newTopic = channel.type === 'ntfy' ? topic?.url : undefined
+      const sent = await sendTestAlert(this, channel, this.programs, {mayAsk: this.isAsked, newTopic})
+      if (sent.isOk()) {
+        if (!this.isAsked) this.note('a test alert was sent')
+      } else if (sent.error.kind === 'interrupted') this.fail(sent.error)
+      else await this.warning(`${sent.error.message}. To try again: homelab autopilot notify ${channel.name}`)
     }
-
-    const sent = await sendTestMessage(channel, this.programs)
-    const again = `To try again: homelab autopilot notify ${channel.name}`
-    if (sent.isErr()) await this.warning(`${sent.error.message}. ${again}`)
-    else if (!this.isAsked) this.note('a test message was sent')
-    else if (!(await this.unwrap(this.prompt.confirm('The test message was sent. Did it arrive?', '--yes', true))))
-      await this.warning(`check the address and the settings of the app. ${again}`)
   }
 
-  /** @param file new autopilot file for the current context, for which the answer is remembered */
-  private async usesSimulator(file?: string): Promise<boolean> {
-    const context = await loadContext(this.environment, this.globals.context, () => {})
-    return isSimulated(context.unwrapOr(undefined), this.environment, file)
-  }
-
-  protected get programs(): Programs {
-    return new Programs(programEnvironment(this.runtime.env), this.signal)
+  /** Tests and prepares the destinations that the user has typed. A failure only causes a warning. */
+  protected async prepareCopies(settings: AutopilotSettings): Promise<void> {
+    if (!this.isAsked) return
+    for (const copy of settings.copies) {
+      const prepared = await prepareDestination(await this.openWith(settings, 'create'), copy)
+      const {root} = copy.backup
+      const warning = prepared.isErr()
+        ? `cannot store copies in ${copy.name} yet: ${prepared.error.message}`
+        : root && (await sharedDiskWarning(root, copy.name, settings))
+      if (warning !== undefined) await this.warning(warning)
+    }
   }
 
   /** Writes a new file. After questions, shows it before. Returns false if the user does not want it. */
   protected async create(file: string, text: string): Promise<boolean> {
+    const replaced = existingText(file)
     if (this.isAsked) {
       this.runtime.stderr.write(`\n${text}\n`)
       if (!(await this.unwrap(this.prompt.confirm(`Write this to ${file}?`, '--yes', true)))) return false
     }
 
-    await this.write(file, text)
+    await this.write(file, replaced, text)
     await this.usesSimulator(file)
     return true
   }
@@ -222,11 +158,11 @@ export abstract class InitCommand extends AutopilotCommand {
     before: string,
     hosted: readonly FoundService[],
     mayAsk: boolean,
-  ): Promise<object> {
+  ): Promise<Written | undefined> {
     const settings = await this.unwrap(this.load({file}))
     const {context} = this.globals
     const mismatch = await clusterMismatch(this.environment, settings, context)
-    if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return {}
+    if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return undefined
     const autopilot = await this.openWith(settings, 'read')
     const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isInCluster(service))
     const changes = hasGuests
@@ -238,7 +174,7 @@ export abstract class InitCommand extends AutopilotCommand {
     const {added, gone, needed, text} = await refreshText(declared, changes, newOnHosts(settings, hosted), isValid)
     for (const name of needed)
       await this.warning(`${name} was deleted from the cluster, but other settings in ${file} need it, e.g. depends_on`)
-    await this.write(file, text)
+    await this.write(file, before, text)
     await this.reportFileSpace(await this.unwrap(this.load({file})))
     if (settings.guests === undefined && changes.added.length > 0)
       this.note(`to include new guests without this command, add to ${file}: guests: all`)
@@ -250,13 +186,10 @@ export abstract class InitCommand extends AutopilotCommand {
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
       ...(gone.length === 0 ? [] : [`commented out, because they were deleted: ${gone.join(', ')}`]),
     ]
-    return this.present(
-      {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},
-      {
-        text: `${file} ${lines.length === 0 ? unchanged : `changed\n${lines.join('\n')}`}\nTo start the autopilot, if it does not run yet: homelab autopilot install, or homelab autopilot serve`,
-        nameKey: 'file',
-      },
-    )
+    return {
+      result: {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},
+      summary: `${file} ${lines.length === 0 ? unchanged : `changed\n${lines.join('\n')}`}`,
+    }
   }
 
   /** Warns if a new file is for the simulator, although the user has logged in to a real cluster. */
@@ -295,49 +228,39 @@ export abstract class InitCommand extends AutopilotCommand {
     return false
   }
 
-  /**
-   * Offers to start what the file says.
-   * @param summary what was done, which the next command does not say
-   */
-  protected async offerStart(summary: string): Promise<void> {
-    if (!this.isAsked) return
-    const {askQuestions} = await import('../../../cli/terminal/questions.js')
-    const key = '?start'
-    const here = (await hasSystemd(this.programs))
-      ? {
-          value: 'install --start',
-          text: 'Here',
-          details: 'systemd runs it on this computer, which has to be on at night',
-        }
-      : {
-          value: 'serve',
-          text: 'In this terminal',
-          details: 'until you press Ctrl-C; for always, homelab autopilot install on a computer with systemd',
-        }
-    // The container needs this program as one file.
-    const canDeploy = programFor(undefined, this.config.root, this.runtime.cwd).isOk()
-    const choices = [
-      here,
-      ...(canDeploy ? [{value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'}] : []),
-      {
-        value: '',
-        text: 'Not yet',
-        details: `later: homelab autopilot install${canDeploy ? ', or homelab autopilot deploy' : ''}`,
-      },
-    ]
-    const answers = await askQuestions([{key, ask: 'Where is it started?', choices: () => choices}], {}, this.signal)
-    const [command, ...argv] = answers?.[key]?.[0]?.split(' ') ?? []
-    if (command === undefined) return
-    this.note(summary)
-    await this.handOver(`autopilot:${command}`, [...argv, ...(this.file === undefined ? [] : ['--file', this.file])])
+  /** Makes the first backup and starts the daemon if the user wants that, and prints the outcome with the next steps. */
+  protected async finish(
+    {result, summary}: Written,
+    flags: {start: boolean; 'first-backup'?: boolean},
+  ): Promise<object> {
+    const {fileWords} = this
+    const {file} = result
+    const settings = await this.unwrap(this.load({file}))
+    const autopilot = await this.openWith(settings, 'read')
+    // Without --file, the steps could find an approved config file in the current folder instead.
+    const isFound = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr('') === file
+    const fileArgs = isFound ? [] : ['--file', file]
+    const setup = {command: this, autopilot, fileArgs, fileWords}
+    const daemon = flags.start ? 'install' : undefined
+    const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
+    const plan: StartPlan = this.isAsked
+      ? await askStartPlan(setup, {daemon, firstBackup})
+      : {daemon, firstBackup: firstBackup === true}
+    const proof = await runStartPlan(setup, plan)
+    const isRunning = autopilot.state.daemons.find(file) !== undefined || this.deploymentRecord() !== undefined
+    const steps = nextSteps(settings, {...plan, isRunning}, fileWords)
+    const text = [summary, ...proof.lines, '', ...steps].join('\n')
+    if (plan.daemon === 'serve') {
+      this.note(`${text}\n`)
+      await this.handOver('autopilot:serve', fileArgs)
+    }
+
+    if (!proof.isOk) this.endWith(EXIT_CODES.partial)
+    return this.present({...result, ...proof.fields}, {text, nameKey: 'file'})
   }
 
-  /** An approved project stays approved, because the user has asked for this change. */
-  private async write(file: string, text: string): Promise<void> {
-    const {environment} = this
-    const wasApproved = approvedProject(file, environment)?.isCurrent === true
-    const former = writeAutopilotFile(file, text, this.runtime.now(), environment)
-    if (wasApproved) await this.unwrap(approve(file, digestOf(file), environment))
-    if (former !== undefined) this.note(`the former file is now ${former}`)
+  private async write(file: string, expected: string | undefined, text: string): Promise<void> {
+    const backup = await this.unwrap(replaceConfig(file, {expected, text}, this.runtime.now(), this.environment))
+    if (backup !== undefined) this.note(`the previous version is in ${backup}`)
   }
 }

@@ -17,6 +17,7 @@ export const answerFlags = {
     'GUEST',
   ),
   storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
+  folder: textsFlag('Back up this folder on this machine. Needs --root. Can be repeated.', 'DIR'),
   root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
   backend: Flags.option({
     description:
@@ -31,6 +32,7 @@ export const answerFlags = {
     description: 'How to receive alerts: on your phone with the ntfy app, or by email.',
     options: ['phone', 'mail'] as const,
   })(),
+  'ntfy-server': textFlag('Send alerts through your own ntfy server. Default: https://ntfy.sh.', 'URL'),
   'mail-to': textFlag('Email address to send alerts to.', 'ADDRESS'),
   'mail-server': textFlag(
     'SMTP server for email alerts, as HOST or HOST:PORT. The default SMTP port is 587.',
@@ -44,6 +46,15 @@ export const answerFlags = {
   })(),
   'copy-to': textFlag(
     'Copy all backups to a second destination: a folder, a Proxmox VE storage or a restic repository, e.g. sftp:me@example.org:/homelab.',
-    'PLACE',
+    'DESTINATION',
   ),
+  removable: Flags.boolean({description: 'The disk of --copy-to may be unplugged.'}),
+}
+
+/** The flags for the steps that follow once the config file is written. */
+export const startFlags = {
+  start: Flags.boolean({
+    description: 'Make the first backup, start the autopilot as a systemd service, and print the dashboard link.',
+  }),
+  'first-backup': Flags.boolean({allowNo: true, description: 'Make the first backup. Default: on with --start.'}),
 }

@@ -1,62 +1,103 @@
+import type {Typed} from '../../../cli/ask-missing.js'
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
+import type {AppEnvironment} from '../../../config/locations.js'
 import {guestLabel, wordFor} from '../../../domain/guest.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {storageLabel} from '../../estimate/room.js'
+import {
+  destinationQuestion,
+  folderQuestion,
+  ntfyServerQuestion,
+  removableQuestion,
+  rootQuestion,
+  unanswered,
+} from '../add/questions.js'
 import {spaceFor, type Surroundings} from './space.js'
 
 /**
- * Returns the questions about a new autopilot file. Without a cluster, there are fewer.
- * @param except the values of `--except`, if that flag was given
+ * Returns the questions for a new config file.
+ * @param cluster undefined for a setup without Proxmox VE
  */
-export function initQuestions(cluster: Surroundings | undefined, except: readonly string[] = []): readonly Question[] {
+export function initQuestions(
+  cluster: Surroundings | undefined,
+  typed: Typed,
+  environment: AppEnvironment,
+): Question[] {
+  const except = (typed.flags['except'] ?? []) as string[]
+  const questions = [
+    ...(cluster === undefined ? [] : clusterQuestions(cluster, except)),
+    ...folderQuestions(cluster !== undefined || typed.flags['host'] !== undefined, environment),
+    ...alertQuestions(),
+    ...(cluster === undefined ? [] : [updates]),
+    ...copyQuestions(cluster, environment),
+  ]
+  return unanswered(questions, typed)
+}
+
+/** @param hasOtherServices false if folders are all that the config file can have, so that yes is the default */
+function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
+  const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
+  const no = {value: '', text: 'Not now', details: 'later: homelab autopilot add folder'}
+  return [
+    {
+      key: '?folder',
+      ask: 'Back up a folder on this machine?',
+      when: (answers) => answers['--folder'] === undefined,
+      choices: () => (hasOtherServices ? [no, yes] : [yes, no]),
+    },
+    {...folderQuestion('--folder', environment), when: (answers) => answers['?folder']?.[0] === 'yes'},
+    {...rootQuestion(environment), when: (answers) => (answers['--folder'] ?? answers['--host']) !== undefined},
+  ]
+}
+
+function alertQuestions(): readonly Question[] {
   const isMail = (answers: Answers): boolean => answers['--notify']?.[0] === 'mail'
   return [
-    ...(cluster === undefined ? [] : clusterQuestions(cluster, except)),
     {
       key: '--notify',
-      ask: 'How do you want to hear of problems?',
+      ask: 'How do you want to get alerts?',
+      when: (answers) => answers['--ntfy-server'] === undefined,
       choices: () => [
-        {value: 'phone', text: 'On the phone', details: 'with the app ntfy, which is free and needs no account'},
-        {value: 'mail', text: 'By email', details: 'needs the address of a mail server, and a login there'},
-        {value: '', text: 'Not at all', details: 'only the dashboard shows problems'},
+        {value: 'phone', text: 'On my phone', details: 'with the free ntfy app; no account is needed'},
+        {value: 'mail', text: 'By email', details: 'needs an SMTP server and its login'},
+        {value: '', text: 'Not now', details: 'for Telegram, Discord and others: homelab autopilot add alert'},
       ],
     },
+    {...ntfyServerQuestion('--ntfy-server'), when: (answers) => answers['--notify']?.[0] === 'phone'},
     {
       key: '--mail-to',
       ask: 'Your email address:',
       when: isMail,
-      check: (text) => (/^[^\s@]+@[^\s@]+$/.test(text) ? undefined : 'an address such as ann@example.org'),
+      check: (text) => (/^[^\s@]+@[^\s@]+$/.test(text) ? undefined : 'enter an address such as ann@example.org'),
     },
     {
       key: '--mail-server',
       ask: 'Mail server, e.g. smtp.example.org:587:',
       when: isMail,
       usual: () => undefined,
-      check: (text) => (/^[^\s@:/]+(?::\d+)?$/.test(text) ? undefined : 'a name such as smtp.example.org'),
+      check: (text) => (/^[^\s@:/]+(?::\d+)?$/.test(text) ? undefined : 'enter a name such as smtp.example.org'),
     },
     {
       key: '--mail-user',
-      ask: 'User at the mail server (its password is asked for later, and can be empty):',
+      ask: 'User at the mail server (the password comes later):',
       when: isMail,
       usual: (answers) => answers['--mail-to']?.[0],
     },
-    ...(cluster === undefined ? [] : [updates]),
-    ...copyQuestions(cluster),
   ]
 }
 
 const updates: Question = {
   key: '--updates',
-  ask: 'What about updates inside of containers?',
+  ask: 'Update the packages in your containers?',
   choices: () => [
-    {value: '', text: 'Leave them to me'},
-    {value: 'report', text: 'Tell me about them', details: 'needs SSH as root to the nodes'},
+    {value: '', text: 'No'},
+    {value: 'report', text: 'Report available updates', details: 'needs SSH as root to the nodes'},
     {
       value: 'apply',
-      text: 'Install them at night',
-      details: 'after a snapshot, to which a container returns if it does not work; needs SSH as root to the nodes',
+      text: 'Install updates at night',
+      details: 'rolls back to a snapshot on failure; needs SSH as root to the nodes',
     },
   ],
 }
@@ -66,20 +107,20 @@ function clusterQuestions(cluster: Surroundings, except: readonly string[]): rea
   return [
     {
       key: '?guests',
-      ask: 'What is backed up?',
-      when: () => guests.length > 0,
+      ask: 'Which guests do you want to back up?',
+      when: (answers) => guests.length > 0 && answers['--except'] === undefined,
       choices: () => [
         {
           value: '',
           text: `All VMs and containers`,
-          details: `${counted(guests.length, 'guest')} now, and new ones as well`,
+          details: `${counted(guests.length, 'guest')} now, and any that you create later`,
         },
-        {value: 'except', text: 'All but some'},
+        {value: 'except', text: 'All except some'},
       ],
     },
     {
       key: '--except',
-      ask: 'Which ones are left out?',
+      ask: 'Guests to exclude:',
       when: (answers) => answers['?guests']?.[0] === 'except',
       isMany: true,
       choices: () =>
@@ -91,7 +132,7 @@ function clusterQuestions(cluster: Surroundings, except: readonly string[]): rea
     },
     {
       key: '--storage',
-      ask: 'Where do the backups of VMs and containers go?',
+      ask: 'Storage for the backups of VMs and containers:',
       when: () => storages.length > 0,
       usual: () => best,
       choices: (answers) =>
@@ -123,11 +164,11 @@ function storageChoice(name: string, cluster: Surroundings, except: readonly str
   return {
     value: name,
     text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'they fit'}`,
-    details: `the backups will need about ${formatSize(needed)}${elsewhere}${isLocal ? '; they are on the nodes themselves, and would be lost with them' : ''}`,
+    details: `the backups will need about ${formatSize(needed)}${elsewhere}${isLocal ? '; this storage is local, so its backups would be lost with the node' : ''}`,
   }
 }
 
-function copyQuestions(cluster: Surroundings | undefined): readonly Question[] {
+function copyQuestions(cluster: Surroundings | undefined, environment: AppEnvironment): readonly Question[] {
   const others = (answers: Answers): readonly string[] =>
     [
       ...new Set(cluster?.storages.flatMap(({shared, storage, type}) => (shared || type === 'pbs' ? storage : []))),
@@ -135,9 +176,10 @@ function copyQuestions(cluster: Surroundings | undefined): readonly Question[] {
   return [
     {
       key: '?copy',
-      ask: 'Is there another place for copies of the backups?',
+      ask: 'Copy the backups to a second destination?',
+      when: (answers) => answers['--copy-to'] === undefined,
       choices: (answers) => [
-        {value: '', text: 'Not yet', details: 'whatever destroys the only place also destroys the backups'},
+        {value: '', text: 'Not now', details: 'later: homelab autopilot add copy'},
         ...(others(answers).length > 0
           ? [{value: 'storage', text: `The storage ${others(answers).join(' or ')}`}]
           : []),
@@ -146,11 +188,11 @@ function copyQuestions(cluster: Surroundings | undefined): readonly Question[] {
     },
     {
       key: '--copy-to',
-      ask: 'Which place?',
-      when: (answers) => (answers['?copy']?.length ?? 0) > 0,
-      choices: (answers) =>
-        answers['?copy']?.[0] === 'storage' ? others(answers).map((name) => ({value: name, text: name})) : [],
-      check: (text) => (/^\/|^[a-z\d]+:./.test(text) ? undefined : 'a folder, or e.g. sftp:me@example.org:/homelab'),
+      ask: 'Storage for the copies:',
+      when: (answers) => answers['?copy']?.[0] === 'storage',
+      choices: (answers) => others(answers).map((name) => ({value: name, text: name})),
     },
+    {...destinationQuestion('--copy-to', environment), when: (answers) => answers['?copy']?.[0] === 'typed'},
+    {...removableQuestion, when: (answers) => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')},
   ]
 }

@@ -7,6 +7,7 @@ import {
   newRepositoryPassword,
   parseDestination,
   prepareDestination,
+  REMOVABLE_MAX_AGE,
   sharedDiskWarning,
 } from '../../../autopilot/cli/add/copy.js'
 import {localPath} from '../../../autopilot/cli/add/folders.js'
@@ -17,8 +18,6 @@ import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {defined} from '../../../domain/defined.js'
-
-const REMOVABLE_MAX_AGE = '10d'
 
 export default class AutopilotAddCopy extends AddCommand {
   static override summary = 'Add a second destination for backups, such as a USB disk.'

@@ -1,0 +1,96 @@
+import {ok} from 'neverthrow'
+import {loadContext} from '../../../cli/connect.js'
+import {draftText, servicesOnHosts} from '../../file/draft.js'
+import {existingText} from '../../file/load.js'
+import type {FoundService, HostSetup} from '../../hosts/kind.js'
+import {programEnvironment} from '../../programs/environment.js'
+import {Programs} from '../../programs/program.js'
+import {checkReadable, localPath} from '../add/folders.js'
+import {serviceName} from '../add/service-command.js'
+import {AutopilotCommand} from '../command.js'
+import {databaseLines} from '../output/databases.js'
+import {isSimulated, simulatedHosts} from '../simulation.js'
+import {proposeDatabases} from './databases.js'
+import {esxiLogin, type EsxiFlags} from './esxi-login.js'
+
+type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
+
+/** The steps of `autopilot init` that find services outside of the cluster. */
+export abstract class DiscoveryCommand extends AutopilotCommand {
+  /** Finds the services on hosts for `--host`. */
+  protected async onHosts(file: string, hosts: readonly string[], flags: HostFlags): Promise<readonly FoundService[]> {
+    const place = {file, uid: this.environment.uid}
+    const isSimulator = hosts.length > 0 && (await this.usesSimulator())
+    const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
+    const programs = this.programs.withSimulation(() => simulated)
+    const setup = await this.hostSetup(file, hosts.length > 0 && !flags.replace, flags)
+    const found = await this.unwrap(servicesOnHosts(hosts, programs, place, setup))
+    for (const [host, services] of found)
+      if (services.length === 0) this.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
+    return this.withDatabases(file, [...found.values()].flat(), programs)
+  }
+
+  /** Returns a service for each folder of `--folder`. Ends the command if a folder cannot be read. */
+  protected async inFolders(file: string, typed: readonly string[]): Promise<readonly FoundService[]> {
+    const folders = [...new Set(typed.map((folder) => localPath(folder, this.environment)))]
+    for (const folder of folders) {
+      const warnings = await this.unwrap(checkReadable(folder, undefined, this.programs))
+      for (const warning of warnings) await this.warning(warning)
+    }
+
+    const found = folders.map((folder) => ({
+      type: 'generic',
+      name: serviceName(folder),
+      settings: {backup_paths: [folder]},
+    }))
+    return this.withDatabases(file, found, this.programs)
+  }
+
+  /** @param usesFile true if the hosts in an existing config file keep their logins */
+  private async hostSetup(file: string, usesFile: boolean, flags: EsxiFlags): Promise<HostSetup> {
+    const {environment, prompt, runtime, signal} = this
+    const existing = usesFile && existingText(file) !== undefined ? await this.unwrap(this.load({file})) : undefined
+    const hosts = [...(existing?.esxiHosts ?? [])]
+    const note = (text: string): void => this.note(text)
+    return {
+      clock: runtime,
+      signal,
+      esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal}),
+      warn: (text) => this.warning(text),
+    }
+  }
+
+  /** Says which databases the services have, and adds the setting that some of them need. */
+  private async withDatabases(
+    file: string,
+    hosted: readonly FoundService[],
+    programs: Programs,
+  ): Promise<FoundService[]> {
+    if (hosted.length === 0) return []
+    const draft = await this.load({file, text: draftText(undefined, {hosted, root: '/'})})
+    const completed: FoundService[] = []
+    for (const [index, found] of hosted.entries()) {
+      const service = draft.unwrapOr(undefined)?.services[index]
+      this.progress.start(`look for databases in ${found.name}`)
+      const proposal = service && (await proposeDatabases(service, programs))
+      this.progress.stop()
+      if (proposal?.isErr() === true) await this.warning(proposal.error.message)
+      const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+      if (found.note !== undefined) this.note(`${service?.name ?? found.name}: ${found.note}`)
+      for (const line of databaseLines(service?.name ?? found.name, plans)) this.note(line)
+      completed.push(isPaused ? {...found, consistency: 'pause'} : found)
+    }
+
+    return completed
+  }
+
+  /** @param file new autopilot file for the current context, for which the answer is remembered */
+  protected async usesSimulator(file?: string): Promise<boolean> {
+    const context = await loadContext(this.environment, this.globals.context, () => {})
+    return isSimulated(context.unwrapOr(undefined), this.environment, file)
+  }
+
+  protected get programs(): Programs {
+    return new Programs(programEnvironment(this.runtime.env), this.signal)
+  }
+}

@@ -1,0 +1,29 @@
+import type {BaseCommand} from '../../../cli/base-command.js'
+import type {AutopilotDraft} from '../../hosts/proxmox.js'
+
+/**
+ * Warns about guests whose backups stay on their own node, and names the containers that a helper script could update.
+ * @param storage the default storage for backups
+ */
+export async function reportGuests(
+  command: BaseCommand,
+  guests: AutopilotDraft['services'],
+  storage: string | undefined,
+): Promise<void> {
+  const local = guests.filter(({sameNode}) => sameNode)
+  if (local.length > 0) {
+    const names = local.map(({name}) => name).join(', ')
+    const lacksStorage = local.some((guest) => guest.storage !== undefined && guest.storage !== storage)
+    const reason = lacksStorage ? `, which cannot use ${storage},` : ','
+    await command.warning(
+      `backups of ${names} stay on the node of the guest${reason} and would be lost with that node. Use a NAS or Proxmox Backup Server instead`,
+    )
+  }
+
+  const scripted = guests.filter(({hasHelperScript}) => hasHelperScript).map(({name}) => name)
+  if (scripted.length > 0) {
+    command.note(
+      `the config file suggests strategy: helper-script to update ${scripted.join(', ')} (tag community-script). That strategy is off, because it runs a script from the internet as root`,
+    )
+  }
+}

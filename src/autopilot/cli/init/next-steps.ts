@@ -1,0 +1,30 @@
+import type {AutopilotSettings} from '../../settings/settings.js'
+import {hasServices, type StartPlan} from './start.js'
+
+/**
+ * Lists the commands for what a new setup still lacks.
+ * @param fileWords the flag `--file FILE`, or an empty text
+ */
+export function nextSteps(
+  settings: AutopilotSettings,
+  plan: StartPlan & {readonly isRunning: boolean},
+  fileWords: string,
+): string[] {
+  const steps = [
+    {words: 'backup run', purpose: 'back up everything now', isOpen: hasServices(settings) && !plan.firstBackup},
+    {
+      words: 'install --start',
+      purpose: 'run everything on schedule',
+      isOpen: plan.daemon === undefined && !plan.isRunning,
+    },
+    {words: 'add folder', purpose: 'back up a folder', isOpen: true},
+    {words: 'add compose', purpose: 'back up a Docker Compose project', isOpen: true},
+    {words: 'add copy', purpose: 'copy backups to a USB disk or server', isOpen: settings.copies.length === 0},
+    {words: 'add alert', purpose: 'get alerts when something fails', isOpen: settings.channels.length === 0},
+  ].filter(({isOpen}) => isOpen)
+  const width = Math.max(...steps.map(({words}) => words.length)) + fileWords.length
+  return [
+    'Next steps:',
+    ...steps.map(({purpose, words}) => `  homelab autopilot ${(words + fileWords).padEnd(width)}  # ${purpose}`),
+  ]
+}

@@ -1,0 +1,181 @@
+import type {Config} from '@oclif/core'
+import type {BaseCommand} from '../../../cli/base-command.js'
+import type {Runtime} from '../../../cli/process/runtime.js'
+import type {Choice} from '../../../cli/terminal/questions.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
+import {until} from '../../../domain/time/until.js'
+import type {Autopilot} from '../../autopilot.js'
+import {LOGIN_LINK_MINUTES} from '../../dashboard/access/login-codes.js'
+import type {AutopilotSettings} from '../../settings/settings.js'
+import {dashboardLogin} from '../access/login-link.js'
+import {programFor} from '../deploy/place.js'
+import {hasSystemd} from '../install.js'
+
+/** How long a new systemd service may take to open its dashboard. */
+const STARTUP_MS = 60_000
+
+/** What `autopilot init` does once the config file is written. */
+export interface StartPlan {
+  readonly firstBackup: boolean
+  /** The command that starts the daemon; undefined if the user starts it later. */
+  readonly daemon: 'deploy' | 'install' | 'serve' | undefined
+}
+
+export interface Setup {
+  readonly command: BaseCommand
+  readonly autopilot: Autopilot
+  /** The flags that select the config file, for the commands that run as steps. */
+  readonly fileArgs: readonly string[]
+  /** The same flags as text, for suggested commands. */
+  readonly fileWords: string
+}
+
+/** The outcome of the steps, as fields for the JSON output and as lines for people. */
+export interface Proof {
+  readonly fields: object
+  readonly lines: readonly string[]
+  readonly isOk: boolean
+}
+
+/** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */
+export async function askStartPlan(
+  {autopilot, command}: Setup,
+  given: {readonly daemon: StartPlan['daemon']; readonly firstBackup: boolean | undefined},
+): Promise<StartPlan> {
+  const {askQuestions} = await import('../../../cli/terminal/questions.js')
+  const daemons: Choice[] = [
+    (await hasSystemd(autopilot.programs))
+      ? {value: 'install', text: 'On this machine', details: 'as a systemd service; the machine must be on at night'}
+      : {
+          value: 'serve',
+          text: 'In this terminal',
+          details: 'systemd is not running here, so it stops when you log out',
+        },
+  ]
+  // The container needs the standalone binary.
+  if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk())
+    daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
+  daemons.push({value: '', text: 'Not yet', details: 'nothing runs on schedule until you start the autopilot'})
+  const answers = await askQuestions(
+    [
+      {
+        key: '?daemon',
+        ask: 'Where should the autopilot run?',
+        when: () => given.daemon === undefined,
+        choices: () => daemons,
+      },
+      {
+        key: '?backup',
+        ask: 'Make the first backup now?',
+        when: () => given.firstBackup === undefined && hasServices(autopilot.settings),
+        choices: () => [
+          {value: 'now', text: 'Now', details: 'large VMs can take hours; you can interrupt it and resume later'},
+          {value: '', text: 'Later'},
+        ],
+      },
+    ],
+    {},
+    command.signal,
+  )
+  return {
+    daemon: given.daemon ?? (answers?.['?daemon']?.[0] as StartPlan['daemon']),
+    firstBackup: given.firstBackup ?? answers?.['?backup']?.[0] === 'now',
+  }
+}
+
+/** With `guests: all`, the settings may not list the guests yet. */
+export function hasServices({guests, services}: AutopilotSettings): boolean {
+  return guests !== undefined || services.some(({backup}) => backup)
+}
+
+/** Makes the first backup and starts the daemon. `serve` is left to the caller, because it never returns. */
+export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPlan): Promise<Proof> {
+  const proofs: Proof[] = []
+  // Once the autopilot is deployed, the backup runs in its container, which proves that its access works.
+  if (daemon === 'deploy') proofs.push(await deploy(setup))
+  // A local daemon starts after the backup, so that the two do not compete for the same services.
+  if (firstBackup && hasServices(setup.autopilot.settings)) proofs.push(await backUp(setup))
+  if (daemon === 'install') proofs.push(await install(setup))
+  return {
+    fields: Object.assign({}, ...proofs.map(({fields}) => fields)),
+    lines: proofs.flatMap(({lines}) => lines),
+    isOk: proofs.every(({isOk}) => isOk),
+  }
+}
+
+async function backUp(setup: Setup): Promise<Proof> {
+  const isOk = (await runStep(setup, 'backup:run')) === 0
+  const line = isOk
+    ? 'first backup: done and verified'
+    : `first backup: failed, see above. To try again: homelab autopilot backup run${setup.fileWords}`
+  return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [line], isOk}
+}
+
+async function deploy(setup: Setup): Promise<Proof> {
+  if ((await runStep(setup, 'deploy')) !== 0)
+    return notRunning(`To try again: homelab autopilot deploy${setup.fileWords}`)
+  const isOk = (await runStep(setup, 'dashboard')) === 0
+  const link = `${isOk ? 'the login link is above. ' : ''}For a new link: homelab autopilot dashboard${setup.fileWords}`
+  return {
+    fields: {daemon: {running: true, survivesLogout: true}},
+    lines: ['daemon: running in its container', `dashboard: ${link}`],
+    isOk,
+  }
+}
+
+async function install(setup: Setup): Promise<Proof> {
+  const {autopilot, command, fileWords} = setup
+  if (!(await hasSystemd(autopilot.programs))) {
+    return notRunning(
+      `This machine has no running systemd, so no service was installed. To run it until you log out: homelab autopilot serve${fileWords}`,
+    )
+  }
+
+  const exitCode = await runStep(setup, 'install', '--start')
+  if (exitCode !== 0 && exitCode !== EXIT_CODES.partial)
+    return notRunning(`To try again: homelab autopilot install --start${fileWords}`)
+  command.progress.start('wait for the daemon')
+  const {runtime, signal} = command
+  const login = await until(async () => dashboardLogin(autopilot, runtime.uid).unwrapOr(undefined), {
+    clock: runtime,
+    deadline: runtime.now() + STARTUP_MS,
+    pauseMs: 200,
+    signal,
+    late: () => undefined,
+  })
+  command.progress.stop()
+  if (login === undefined)
+    return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
+  // `install --start` exits with `partial` if lingering is off, and prints the fix.
+  const survivesLogout = exitCode === 0
+  return {
+    fields: {daemon: {running: true, survivesLogout}, dashboard: login},
+    lines: [
+      `daemon: running, ${survivesLogout ? 'also after you log out or reboot' : 'but only until you log out; see the warning above'}`,
+      `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):`,
+      `  ${login.loginUrl}`,
+    ],
+    isOk: survivesLogout,
+  }
+}
+
+function notRunning(advice: string): Proof {
+  return {fields: {daemon: {running: false}}, lines: [`daemon: not running. ${advice}`], isOk: false}
+}
+
+/** Runs another autopilot command, and returns its exit code. Its output goes to stderr, so that stdout has only one result. */
+async function runStep({command, fileArgs}: Setup, id: string, ...flags: string[]): Promise<number> {
+  const {config, signal} = command
+  let exitCode = 0
+  const runtime: Runtime = {
+    ...command.runtime,
+    stdout: command.runtime.stderr,
+    setExitCode: (code) => void (exitCode = code),
+    // This process may go on to run the daemon, and could not raise its priority again.
+    lowerPriority: async () => {},
+  }
+  const redirected = Object.create(config, {options: {value: {...config.options, runtime}}}) as Config
+  await redirected.runCommand(`autopilot:${id}`, [...flags, ...fileArgs])
+  if (signal.aborted) command.fail('interrupted', 'interrupted; the config file is saved')
+  return exitCode
+}

@@ -97,18 +97,20 @@ describe('the first hour', () => {
     const {port} = mail.server.address() as AddressInfo
     terminal.type(`homelab autopilot init${ENTER}`)
     for (const [question, keys = ''] of [
-      ['What is backed up'],
-      ['Where do the backups'],
-      ['hear of problems', DOWN],
+      ['Which guests'],
+      ['Storage for the backups'],
+      ['Back up a folder'],
+      ['get alerts', DOWN],
       ['Your email address', address],
       ['Mail server', `127.0.0.1:${port}`],
       ['User at the mail server'],
-      ['updates inside of containers', DOWN + DOWN],
-      ['another place for copies'],
+      ['packages in your containers', DOWN + DOWN],
+      ['second destination'],
       ['Password of'],
       ['Did it arrive'],
       ['Write this to'],
-      ['Where is it started'],
+      ['Where should the autopilot run'],
+      ['first backup now', DOWN],
     ]) {
       await terminal.sees(new RegExp(`${question}[^]*?\\u001B\\[\\d+G`))
       if (question === 'Did it arrive') expect(messages.get(address)).to.contain('test message')

@@ -12,10 +12,12 @@ import {systemdUnit} from '../programs/systemd-unit.js'
 const NAME = 'homelab-autopilot'
 /** Environment variables that are copied to the unit, so that the daemon finds the same files. */
 const PASSED = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
-/** Where the daemon finds programs. The PATH of the calling shell may have folders in which others can put programs for root. */
+/**
+ * The daemon's PATH. The calling shell's PATH is not copied, because other users may be able to write to its folders.
+ */
 const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
 
-const LINGER = 'loginctl enable-linger  # so that it also runs while you are not logged in'
+const LINGER = 'loginctl enable-linger  # keeps the service running after you log out'
 
 export interface Unit {
   readonly file: string
@@ -25,15 +27,15 @@ export interface Unit {
 }
 
 /**
- * Returns the words that start this program.
- * @param root the folder of the package
+ * Returns the command line that starts `homelab`.
+ * @param root the installation folder of the package
  */
 export function ownProgram(root: string): readonly string[] {
-  // In one file with everything, the package is in a folder that only this file has.
+  // The standalone binary keeps the package in a virtual folder, and needs no script argument.
   return root.startsWith('/$bunfs/') ? [process.execPath] : [process.execPath, `${root}/bin/run.js`]
 }
 
-/** True if systemd manages this computer. In a container or under WSL, there are often only its programs. */
+/** True if systemd is running on this machine. Containers and WSL often have `systemctl` without a running systemd. */
 export async function hasSystemd(programs: Programs): Promise<boolean> {
   const line = 'command -v systemctl && test "$(systemctl is-system-running)" != offline'
   return (await programs.run({command: 'sh', args: ['-c', line]})).isOk()
@@ -60,7 +62,7 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
   }
 }
 
-/** Writes a unit file. If it replaces a different one, that is kept, and its new path returned. */
+/** Writes a unit file. If a different unit file exists, renames that file and returns its new path. */
 export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'unique'>): string | undefined {
   fs.mkdirSync(path.dirname(file), {recursive: true})
   const isChanged = fs.existsSync(file) && fs.readFileSync(file, 'utf8') !== text
@@ -70,8 +72,8 @@ export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'un
 }
 
 /**
- * Starts the service of a unit. Returns a warning if the service runs, but will stop at logout: without polkit, only root may
- * enable lingering. Fails with the failure of `systemctl`.
+ * Starts a systemd unit, and checks that a user unit keeps running after logout. Returns a warning if it will not:
+ * without polkit, only root may enable lingering. Fails with `task-failed` if `systemctl` fails.
  */
 export async function startUnit(
   {next}: Unit,

@@ -11,11 +11,11 @@ import {pluginOf} from './plugins.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** What a new autopilot file is to contain, besides what was found in the cluster. */
+/** The contents of a new config file, apart from the guests and storages of the cluster. */
 export interface DraftChoices {
   readonly context?: string | undefined
   readonly hosted?: readonly FoundService[]
-  /** Folder on this computer for backups of files. */
+  /** Folder on this machine for file backups. */
   readonly root?: string | undefined
   /** Default: `restic`. */
   readonly backend?: 'files' | 'restic'
@@ -26,14 +26,14 @@ export interface DraftChoices {
   readonly updates?: 'apply' | 'report' | undefined
 }
 
-/** Returns a value of the autopilot file in one line. */
+/** Formats a value as one line of YAML. */
 export function inline(value: unknown): string {
   return stringify(value, {collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0}).trimEnd()
 }
 
 /**
- * Returns the text of a new autopilot file. Examples begin with `#` and no blank, so that removing it is all that it takes to use
- * them. Without a draft, the file is for a computer without a cluster.
+ * Returns the text of a new config file. Example lines start with `#` and no space, so deleting the `#` activates them.
+ * @param draft undefined for a setup without Proxmox VE
  */
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
@@ -41,17 +41,17 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
-    '# What is backed up, and how. To check this file: homelab autopilot validate',
+    '# To change this file: homelab autopilot add, or homelab autopilot edit',
     '# To use an example, such as #except, remove its #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',
     '  schedule: "03:30"',
     `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`,
-    `  ${set('root', root, '/mnt/backups', 'folder on this computer for files')}`,
+    `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
     ...(draft === undefined ? [] : ['  system_files: true  # fstab, kernel options and more of the nodes, over SSH']),
-    copies.length === 0 ? `  #copies: ${COPY}  # another place for all backups` : '  copies:',
+    copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
     set('updates', updates && {mode: updates}, '{mode: apply}', 'for services with update: {strategy: apt}'),
     'notifications:',
@@ -65,7 +65,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     ...(draft === undefined
       ? []
       : [
-          'guests: all  # VMs and containers, also new ones',
+          'guests: all  # VMs and containers, including new ones',
           set('except', except.length === 0 ? undefined : except, '[scratch]'),
         ]),
     ...declarationLines(declarationsOf(hosted)),
@@ -78,7 +78,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   return `${lines.join('\n')}\n`
 }
 
-/** Returns what the config file needs besides these services, without duplicates. */
+/** Returns the top-level entries that these services need, such as their ESXi hosts, without duplicates. */
 export function declarationsOf(hosted: readonly FoundService[]): Declaration[] {
   return [...new Set(hosted.flatMap(({declaration}) => declaration ?? []))]
 }
@@ -98,7 +98,10 @@ const COPY = '[{name: cloud, repository: "sftp:me@example.org:/homelab", reposit
 
 const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
 
-/** Lists a guest only if it needs settings of its own. `helper-script` is never more than an example. */
+/**
+ * Returns the entry of a guest that needs its own settings. The `helper-script` strategy appears only as a commented
+ * example.
+ */
 function guestLines(service: AutopilotDraft['services'][number]): string[] {
   const {hasHelperScript, name, packages, storage, type, vmid} = service
   if (storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
@@ -106,7 +109,7 @@ function guestLines(service: AutopilotDraft['services'][number]): string[] {
   return hasHelperScript ? [`  #- ${example}  # ${HELPER_SCRIPT_WARNING}`] : []
 }
 
-/** Returns a guest as a service in the autopilot file. */
+/** Formats a guest as a service entry of the config file. */
 export function guestLine({
   hasHelperScript,
   name,
@@ -134,7 +137,10 @@ export function guestLine({
   return remarks.length === 0 ? inline(fields) : `${inline(fields)}  # ${remarks.join('; ')}`
 }
 
-/** Returns services on hosts as they are in the file. Names that are taken get a number, and invalid characters are replaced. */
+/**
+ * Formats discovered services as config file entries. Names that are taken get a number, and invalid characters are
+ * replaced.
+ */
 export function hostedLines(hosted: readonly FoundService[], taken: Set<string>): string[] {
   return hosted.map(({consistency, host, name, nameSetting, options, settings, type}) => {
     const plain = validName(name, type)
@@ -147,9 +153,10 @@ export function hostedLines(hosted: readonly FoundService[], taken: Set<string>)
 }
 
 /**
- * Finds the services that run on hosts.
- * @param hosts SSH destinations, `localhost` for this computer, or e.g. `plugin:incus`
- * @param place the autopilot file, next to which the plugins are
+ * Discovers the services that run on hosts. Fails with the failure of the first host that cannot be scanned, such as
+ * `unreachable`.
+ * @param hosts SSH destinations, `localhost` for this machine, or e.g. `plugin:incus`
+ * @param place the config file, next to which the plugins are stored
  */
 export async function servicesOnHosts(
   hosts: readonly string[],

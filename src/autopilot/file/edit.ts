@@ -1,15 +1,15 @@
 import {isMap, isScalar, isSeq, parseDocument, type YAMLMap} from 'yaml'
 
-/** A service in the text of an autopilot file. */
+/** The position of a service entry in the text of a config file. */
 interface Item {
   readonly name: string
-  /** Position of its dash, and of the end of its value. */
+  /** Offsets of the entry's dash, and of the end of its value. */
   readonly start: number
   readonly end: number
 }
 
 interface Services {
-  /** The text, in which each service has its own lines. */
+  /** The text of the config file, with inline lists converted so that each service has its own lines. */
   readonly text: string
   readonly items: readonly Item[]
   /** End of the key `services`; absent if there is none. */
@@ -17,7 +17,7 @@ interface Services {
 }
 
 /**
- * Adds services to the text of an autopilot file, and leaves all else as it is.
+ * Appends services to the text of a config file, and leaves the rest unchanged.
  * @param section another top-level list to add the lines to
  */
 export function withServices(before: string, lines: readonly string[], section = 'services'): string {
@@ -34,8 +34,8 @@ export function withServices(before: string, lines: readonly string[], section =
 }
 
 /**
- * Comments out a service in the text of an autopilot file, and leaves all else as it is.
- * @param remark explains why, in a line before it
+ * Comments out a service in the text of a config file, and leaves the rest unchanged.
+ * @param remark the reason, which becomes a comment above the service
  */
 export function withoutService(before: string, name: string, remark: string): string {
   const {items, text} = servicesIn(before)
@@ -66,7 +66,7 @@ function servicesIn(text: string, section = 'services'): Services {
 
   const keyEnd = isScalar(key) ? key.range?.[1] : undefined
   const range = isSeq(seq) ? seq.range : undefined
-  // An empty list can only have comments, which stay.
+  // Removes the brackets of an empty inline list, and keeps any comments between them.
   if (isSeq(seq) && seq.items.length === 0 && range)
     return servicesIn(
       `${text.slice(0, range[0])}${text.slice(range[0] + 1, range[1] - 1)}${text.slice(range[1])}`,

@@ -14,14 +14,15 @@ import {isNameUnknown, nextGuests, type KnownGuest, type SeenGuest} from '../set
 
 const READS = 8
 
-/** Keeps the list of the guests that are services because the autopilot file has `guests: all`. */
+/** Maintains the list of guests that `guests: all` turns into services. */
 export class AllGuests {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Reads the guests of the cluster. If it does not answer, they stay as they were known; fails if none are known.
-   * @param isQuick leaves the identities of guests without backups to a later refresh, because each costs a request. Never set
-   * this before a backup: without its identity, a renamed guest looks like a new one.
+   * Reads the guests of the cluster. If the cluster is unreachable, returns the last known guests, and fails with the
+   * cluster's failure if there are none.
+   * @param isQuick skips reading the identities of guests without backups, because each costs a request. Never set this
+   * before a backup: without its identity, a renamed guest looks like a new one.
    */
   async refresh(pve: Result<Pve, Failure>, isQuick = false): Promise<Result<readonly KnownGuest[], Failure>> {
     const {settings, state} = this.autopilot
@@ -35,7 +36,7 @@ export class AllGuests {
     return ok(guests)
   }
 
-  /** True if there are backups of a guest, in any place. */
+  /** True if any destination has a backup of the guest. */
   private isStored({service}: KnownGuest): boolean {
     return this.autopilot.catalog.hasReplicas(service)
   }
@@ -53,14 +54,18 @@ export class AllGuests {
     const real = await withoutTestGuests(pve, found.value.guests, restoreTests.vmids, backedUp)
     const guests = this.withTemplates(real.sort(byVmid))
     const seen = await this.identified(pve, guests, before, isQuick)
-    // A guest may be missing only because this login may not see it, or because it is just being migrated.
+    // A guest that is missing from the list may still exist: the login may lack the privilege to see it, or it may be
+    // migrating.
     const missing = before.filter((one) => !one.isGone && !guests.some(({vmid}) => vmid === one.vmid))
     const deleted = new Set<number>()
     for (const {vmid} of missing) if ((await inventory.isFree(vmid)).unwrapOr(false)) deleted.add(vmid)
     return ok(nextGuests(before, seen, this.autopilot.settings.guests?.listed ?? [], (vmid) => deleted.has(vmid)))
   }
 
-  /** The cluster does not report which guests of an offline node are templates, so that is remembered. */
+  /**
+   * Marks the templates on offline nodes. The cluster does not report them as templates, so the state database
+   * remembers them.
+   */
   private withTemplates(guests: readonly Guest[]): readonly Guest[] {
     const {settings, state} = this.autopilot
     const before = state.templates(settings.file)
@@ -72,7 +77,7 @@ export class AllGuests {
     return completed
   }
 
-  /** Adds the identities of guests that are new, have another name, or have no name by which to recognize them. */
+  /** Reads the identity of each guest that is new, renamed or unnamed. */
   private async identified(
     pve: Pve,
     guests: readonly Guest[],

@@ -3,7 +3,7 @@ import {findServices} from '../services/finders.js'
 import {SERVICES} from '../services/list.js'
 import type {HostKind} from './kind.js'
 
-/** This computer, or another one that is reached through SSH, with what the kinds of services find there. */
+/** This machine or an SSH host. Each service type supplies a script that discovers its services there. */
 export const computer: HostKind = {
   prefix: '',
   async find(name, programs) {

@@ -19,7 +19,7 @@ export const esxi: HostKind = {
           name,
           nameSetting: 'vm',
           settings: {esxi_host: host.name, uuid},
-          // A VM that is off now is probably meant to be off.
+          // A VM that is powered off now is probably meant to be off, so it is not monitored.
           ...(!isRunning && {options: {health_checks: []}}),
           ...(declaration !== undefined && {declaration}),
           matches: ({esxi: vm}) =>

@@ -9,15 +9,19 @@ import type {Consistency} from '../settings/database.js'
 import type {EsxiHost} from '../settings/esxi.js'
 import type {ServiceSettings} from '../settings/settings.js'
 
-/** A service that was found on a host, for a new autopilot file. */
+/** A service that `autopilot init` has discovered on a host. */
 export interface FoundService extends Found {
   readonly type: string
-  /** SSH destination of the host; absent for this computer. */
+  /** SSH destination of the host; absent for this machine. */
   readonly host?: string
   readonly consistency?: Consistency
-  /** What the config file needs besides the service. The services of one host share the same object. */
+  /**
+   * A top-level entry that the service needs, such as its ESXi host. The services of one host share the same object.
+   */
   readonly declaration?: Declaration
-  /** True if a service in the config file is this one. Default: its host and its `settings` are compared. */
+  /**
+   * True if a configured service is the same as this discovered one. By default, the host and `settings` are compared.
+   */
   readonly matches?: (service: ServiceSettings) => boolean
 }
 
@@ -29,11 +33,14 @@ export interface Declaration {
 
 export interface EsxiLogin {
   readonly host: EsxiHost
-  /** Stores the password, once it has worked. Returns undefined if the config file has the host already. */
+  /**
+   * Saves the password and returns the host's entry. Call it after a successful login. Returns undefined if the config
+   * file already has the host.
+   */
   readonly declare: () => Declaration | undefined
 }
 
-/** What hosts with a login of their own need from `autopilot init`. */
+/** The functions that `autopilot init` provides to host types with their own login, such as ESXi. */
 export interface HostSetup {
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -41,7 +48,9 @@ export interface HostSetup {
   warn(text: string): Promise<unknown>
 }
 
-/** A kind of host that runs services. The cluster of Proxmox VE needs no name, so it is found by itself. */
+/**
+ * A type of host on which `autopilot init --host` discovers services. The Proxmox VE cluster is discovered separately.
+ */
 export interface HostKind {
   /** Prefix of the names of these hosts in `autopilot init --host`. */
   readonly prefix: string

@@ -16,9 +16,9 @@ interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'
   readonly vmid: number
   /** Set if the backups of the guest are stored on a disk of the node on which it runs. */
   readonly sameNode?: true
-  /** Set if the guest is stopped, which is probably intended, so it is not monitored. */
+  /** Set if the guest is stopped. That is probably intended, so the guest is not monitored. */
   readonly stopped?: true
-  /** Package manager of a container; only if it was asked for. */
+  /** Package manager of a container. Set only by `withPackages`. */
   readonly packages?: PackageManager
   /** Set if a container has the tag of the Proxmox community scripts. Other users can set tags, so this is only a suggestion. */
   readonly hasHelperScript?: true
@@ -30,7 +30,7 @@ export interface AutopilotDraft {
   readonly services: readonly DraftService[]
 }
 
-/** What has changed in the cluster since an autopilot file was written. */
+/** The guests that were created or deleted since the config file was written. */
 export interface GuestChanges {
   readonly added: readonly DraftService[]
   /** Names of services whose guests were deleted. */
@@ -49,9 +49,13 @@ const PACKAGES_OF = dictionary<PackageManager>({
   alpine: 'apk',
 })
 
-/** Collects the guests and storages for an autopilot file. */
+/** Collects the guests and storages for a config file. */
 export class AutopilotInventory extends Service {
-  /** @param wanted storage for the backups; by default the best one */
+  /**
+   * Proposes a storage and one service per guest. Fails with `not-found` if `wanted` is not a backup storage, and with
+   * the failure of the cluster request.
+   * @param wanted storage for the backups; by default the best one
+   */
   draft(wanted?: string): ResultAsync<AutopilotDraft, Failure> {
     return this.cluster.resources().andThen((resources) => {
       const names = new Set(resources.storages.flatMap((one) => (one.content.includes('backup') ? one.storage : [])))
@@ -76,7 +80,7 @@ export class AutopilotInventory extends Service {
     return {...draft, services: draft.services.map((one) => ({...one, ...defined({packages: packagesOf(one.vmid)})}))}
   }
 
-  /** Compares an autopilot file with the cluster. */
+  /** Compares a config file with the cluster. Fails with the failure of the cluster request. */
   changes({
     backup,
     guests: all,
@@ -94,7 +98,7 @@ export class AutopilotInventory extends Service {
       const added = draftOf(resources, backup.storage, listed).services.filter(({storage, vmid}) => {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
-        // With all guests, only those that need their own storage have to be listed.
+        // With `guests: all`, a guest needs an entry only if it needs its own storage.
         return all === undefined || (storage !== undefined && !all.isLeftOut(guest))
       })
       const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))
@@ -105,7 +109,7 @@ export class AutopilotInventory extends Service {
     })
   }
 
-  /** True if it is certain that a guest does not exist any more. It may only be invisible to this login. */
+  /** True if a guest was certainly deleted, and is not just invisible to this login. */
   private async isGone({type, vmid}: ListedService, guests: readonly Guest[]): Promise<boolean> {
     if (type !== 'vm' && type !== 'lxc') return false
     if (vmid === undefined) return guests.length > 0 && !guests.some((guest) => isNameUnknown(guest))

@@ -1,4 +1,3 @@
-import path from 'node:path'
 import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
@@ -38,7 +37,9 @@ export default class AutopilotInstall extends AutopilotCommand {
       return this.present({dryRun: true, unit: unit.file, text}, {text: `would write ${unit.file}:\n\n${text}`})
     const programs = new Programs(programEnvironment(this.runtime.env), this.signal)
     if (flags.start && !(await hasSystemd(programs)))
-      this.fail('not-supported', 'systemd does not run on this computer', {hint: 'homelab autopilot serve'})
+      this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {
+        hint: 'To run the autopilot in this terminal: homelab autopilot serve',
+      })
     const previous = writeUnit(unit, this.environment)
     if (previous !== undefined) this.note(`the previous unit is now ${previous}`)
     const warning = flags.start ? this.unwrap(await startUnit(unit, programs, this.environment)) : undefined
@@ -50,12 +51,15 @@ export default class AutopilotInstall extends AutopilotCommand {
     const lines = next.map((line) => `  ${line}`).join('\n')
     const done = flags.start ? 'written and started.' : `written. To start it:\n${lines}`
     const until = warning === undefined ? '' : ', but only until you log out'
-    const token = path.join(await this.stateFolder(), 'dashboard-token')
     const dashboard = `${usesTls(flags) ? 'https' : 'http'}://${flags.listen}`
     return this.present(
       {unit: unit.file, next, dashboard},
       {
-        text: `${unit.file} ${done}\nIt then does everything at its time${until}. Dashboard: ${dashboard}, with the token in ${token}`,
+        text: [
+          `${unit.file} ${done}`,
+          `The service runs all jobs on schedule${until}.`,
+          `To log in to the dashboard at ${dashboard}: homelab autopilot dashboard${this.fileWords}`,
+        ].join('\n'),
       },
     )
   }

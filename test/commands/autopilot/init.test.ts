@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {initQuestions} from '../../../src/autopilot/cli/init/questions.js'
 import type {ServiceEstimate} from '../../../src/autopilot/estimate/storage.js'
+import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
@@ -101,8 +102,12 @@ describe('the question of autopilot init about the storage', () => {
     storages: [storage('nas', 'pve1', 1000), storage('local', 'pve3', 40)],
     estimates: [estimate('db', {storage: 'nas', node: 'pve1'}), estimate('ci', {storage: 'local', node: 'pve3'})],
   }
-  async function firstChoice(...given: Parameters<typeof initQuestions>): Promise<string | undefined> {
-    const question = initQuestions(...given).find(({key}) => key === '--storage')
+  async function firstChoice(
+    facts: Parameters<typeof initQuestions>[0],
+    except?: string[],
+  ): Promise<string | undefined> {
+    const typed = {args: {}, argv: [], flags: {except}}
+    const question = initQuestions(facts, typed, {} as AppEnvironment).find(({key}) => key === '--storage')
     return (await question?.choices?.({}))?.[0]?.text
   }
 

@@ -273,7 +273,7 @@ describe('autopilot install', () => {
     home.write('homelab-autopilot.yaml', 'services: []')
     const called = path.join(home.path, 'called')
     for (const name of ['systemctl', 'loginctl']) {
-      home.write(`bin/${name}`, `#!/bin/sh\necho ${name} "$@" >> ${called}\n`)
+      home.write(`bin/${name}`, `#!/bin/sh\necho ${name} "$@" >> ${called}\necho Linger=yes\n`)
       fs.chmodSync(path.join(home.path, 'bin', name), 0o755)
     }
 
@@ -289,6 +289,7 @@ describe('autopilot install', () => {
           'systemctl --user daemon-reload',
           'systemctl --user enable --now homelab-autopilot',
           'loginctl enable-linger',
+          `loginctl show-user ${uid} --property=Linger`,
         ],
       ])
     } finally {

@@ -16,7 +16,8 @@ type Backend = BackupSettings['backend']
 
 /** Package managers, and the commands with which they install restic. Homebrew refuses to run as root. */
 const INSTALLERS = [
-  // The update also fails if only one source does, such as the enterprise repository of Proxmox VE without a subscription.
+  // The install runs even if `apt-get update` fails: one bad source, such as the Proxmox VE enterprise repository, is
+  // enough for that.
   {manager: 'apt-get', commands: ['apt-get update', 'apt-get install --yes restic']},
   {manager: 'dnf', commands: ['dnf install --assumeyes restic']},
   {manager: 'pacman', commands: ['pacman --sync --noconfirm restic']},
@@ -26,7 +27,7 @@ const INSTALLERS = [
 ] as const
 
 const WITHOUT_RESTIC =
-  'restic is not installed, so each backup of files is a full archive: with this retention policy, they need about 30 times the size of the files. To store only changes, install restic and set backend: restic before the first backup'
+  'restic is not installed, so each backup of files is a full archive. With this retention policy, the archives need about 30 times the size of the files. To store only changes, install restic and set backend: restic before the first backup'
 
 interface BackendChoice {
   readonly backend?: Backend | undefined
@@ -51,7 +52,10 @@ export async function chooseBackend(command: BaseCommand, choice: BackendChoice,
   if (wanted === 'files') return wanted
   if ((await isInstalled('restic', programs)) || (await offerRestic(command, choice, programs))) return 'restic'
 
-  if (wanted === 'restic') await command.warning('restic is not installed, so backups of files will fail until it is')
+  if (wanted === 'restic')
+    await command.warning(
+      'restic is not installed, so backups of files will fail. Install restic before the first backup',
+    )
   else if (choice.storesFiles) await command.warning(WITHOUT_RESTIC)
   return wanted ?? 'files'
 }
@@ -90,7 +94,10 @@ async function installCommand(programs: Programs, uid: number | undefined): Prom
   return undefined
 }
 
-/** Returns the backend of the backups that a folder already has. With another backend, they would be neither listed nor pruned. */
+/**
+ * Returns the backend of the backups that a folder already holds. Another backend would neither list nor prune those
+ * backups.
+ */
 async function existingBackend(root: string): Promise<Backend | undefined> {
   if (!(await doesAnswer(root))) return undefined
   if (fs.existsSync(path.join(root, 'restic', 'config'))) return 'restic'
@@ -98,8 +105,8 @@ async function existingBackend(root: string): Promise<Backend | undefined> {
 }
 
 /**
- * Returns a line for each repository of a new config file, which says where its password is.
- * @param drafted the copies as they are written in that file
+ * Returns one line per restic repository of a new config file, saying where its password is stored.
+ * @param drafted the entries of `backup.copies` in the new config file
  */
 export async function passwordLines(
   {backup, copies}: AutopilotSettings,
@@ -112,7 +119,9 @@ export async function passwordLines(
     const given = drafted[index - 1]?.['repository_password_file']
     if (typeof given !== 'string' && !(await doesAnswer(address))) continue
     const where =
-      typeof given === 'string' ? `It is in ${given}` : `The first backup saves it in ${passwordFile(address)}`
+      typeof given === 'string'
+        ? `The password is in ${given}`
+        : `The first backup saves it in ${passwordFile(address)}`
     lines.push(
       `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${where}. The recovery kit includes it: homelab autopilot recovery-kit`,
     )
@@ -121,7 +130,7 @@ export async function passwordLines(
   return lines
 }
 
-/** Says how much data fits into the backup folder, for a config file without services of files. */
+/** Describes how much data the backup folder can hold. Used when the config file has no file services to estimate. */
 export async function capacityLine(settings: AutopilotSettings, now: number): Promise<string | undefined> {
   const {backend, root} = settings.backup
   const free = root === undefined ? undefined : await freeSpace(root)

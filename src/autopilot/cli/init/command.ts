@@ -39,13 +39,13 @@ export interface Written {
 
 /** Base of the command that writes the config file. */
 export abstract class InitCommand extends DiscoveryCommand {
-  /** True if the user has answered questions, and wants to see the result before it is written. */
+  /** True if the setup wizard ran. The wizard shows the config file before writing it. */
   protected isAsked = false
   protected override readonly needsCurrentFile = true
 
   private around: Surroundings | undefined
 
-  /** Questions are asked about a new file only. */
+  /** Returns the questions of the setup wizard. There are none if the config file exists. */
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     const {flags} = typed
     const file = newAutopilotFile(this.environment, flags['file'] as string | undefined)
@@ -58,11 +58,11 @@ export abstract class InitCommand extends DiscoveryCommand {
     return initQuestions(this.around, typed, this.environment)
   }
 
-  /** Estimates what the backups need, as if the default answers were given. */
+  /** Reads the guests and storages, and estimates the size of the backups with the default answers. */
   private async surroundings(file: string): Promise<Surroundings> {
     const draft = await this.unwrap((await this.use(AutopilotInventory)).draft())
     const {guests, storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
-    this.progress.start('estimate what the backups need')
+    this.progress.start('estimate the size of the backups')
     const settings = await this.unwrap(this.load({file, text: draftText(draft, {})}))
     const services = draft.services.map((one) => ({...one, backup: true, paths: [], exclude: []}))
     const autopilot = await this.openWith(settings, 'read')
@@ -76,7 +76,9 @@ export abstract class InitCommand extends DiscoveryCommand {
     }
   }
 
-  /** Warns of storages on which the backups will not fit. The estimate exists only after questions. */
+  /**
+   * Warns about storages on which the backups will not fit. Only the setup wizard makes the estimate that this needs.
+   */
   protected async warnOfRoom(storage: string | undefined, except: readonly string[]): Promise<void> {
     if (this.around === undefined) return
     const {rooms, unknown} = spaceFor(this.around, storage, except)
@@ -87,12 +89,12 @@ export abstract class InitCommand extends DiscoveryCommand {
       )
   }
 
-  /** Names the Docker data that is left out, and says whether the backups of files will fit, or how many files would. */
+  /** Lists the Docker data that no service covers, and reports whether the file backups will fit. */
   protected async reportFileSpace(settings: AutopilotSettings): Promise<void> {
     await reportUncovered(this, await uncoveredData(settings.services, this.programs))
     if (settings.backup.root === undefined) return
     const services = settings.services.filter((service) => service.backup && !isInCluster(service))
-    this.progress.start('estimate what the backups of files need')
+    this.progress.start('estimate the size of the file backups')
     const estimates = services.length === 0 ? undefined : (await this.openWith(settings, 'read')).part(StorageEstimates)
     const {destinations = []} = (await estimates?.all(services, {signal: this.signal, isQuick: true})) ?? {}
     this.progress.stop()
@@ -101,14 +103,14 @@ export abstract class InitCommand extends DiscoveryCommand {
     for (const line of lines) if (line !== undefined) this.note(line)
   }
 
-  /** Asks for the password of the mail server; absent if there is a file with it, or the server needs none. */
+  /** Asks for the SMTP password. Returns undefined if a flag names its file, or if the server needs none. */
   protected async mailPassword(given: ChoiceFlags): Promise<string | undefined> {
     const {'mail-password-file': file, 'mail-server': server, 'mail-to': to, 'mail-user': user = to, notify} = given
     if (notify !== 'mail') return undefined
     if (server === undefined || to === undefined)
-      return this.fail('usage', 'messages by email need --mail-to and --mail-server')
+      return this.fail('usage', 'email alerts need --mail-to and --mail-server')
     if (file !== undefined || !this.prompt.possible) return undefined
-    const question = `Password of ${user} at ${server} (empty if it needs none):`
+    const question = `Password of ${user} at ${server} (Enter for none):`
     return (await this.unwrap(this.prompt.secret(question, '--mail-password-file'))).reveal() || undefined
   }
 
@@ -139,7 +141,7 @@ export abstract class InitCommand extends DiscoveryCommand {
     }
   }
 
-  /** Writes a new file. After questions, shows it before. Returns false if the user does not want it. */
+  /** Writes a new config file. The setup wizard shows the file first. Returns false if the user declines it. */
   protected async create(file: string, text: string): Promise<boolean> {
     const replaced = existingText(file)
     if (this.isAsked) {
@@ -152,7 +154,10 @@ export abstract class InitCommand extends DiscoveryCommand {
     return true
   }
 
-  /** Adds what is new to an existing file, and comments out guests that were deleted. */
+  /**
+   * Adds new services to an existing config file, and comments out deleted guests. Returns undefined if the user chose
+   * to start over with another cluster.
+   */
   protected async refresh(
     file: string,
     before: string,
@@ -192,15 +197,15 @@ export abstract class InitCommand extends DiscoveryCommand {
     }
   }
 
-  /** Warns if a new file is for the simulator, although the user has logged in to a real cluster. */
+  /** Warns if a new config file is for the simulator, although the user has logged in to a real cluster. */
   protected async warnOfSimulator(settings: AutopilotSettings): Promise<void> {
     const mismatch = await clusterMismatch(this.environment, settings, this.globals.context)
     if (mismatch?.context !== undefined) await this.offerSwitch(settings, mismatch, false)
   }
 
   /**
-   * Offers to switch to another cluster, and returns true if that was done. It takes a new file, because the guests and storages
-   * in a file belong to one cluster. Without a terminal, warns and names the command.
+   * Offers to switch to another cluster, and returns true after the switch. Switching needs a new config file, because
+   * guests and storages belong to one cluster. Without a terminal, only warns and names the command.
    */
   private async offerSwitch(
     {file, login}: AutopilotSettings,
@@ -211,7 +216,7 @@ export abstract class InitCommand extends DiscoveryCommand {
     const words = ['--replace', ...(context === undefined ? [] : ['--context', context])]
     if (mayAsk && this.prompt.possible) {
       this.note(problem)
-      const question = `Switch to ${other}? This writes a new file and keeps the former one next to it.`
+      const question = `Switch to ${other}? This writes a new config file and keeps a copy of the old one.`
       if (await this.unwrap(this.prompt.confirm(question, '--replace', false))) {
         await this.handOver('autopilot:init', [...this.argv, ...words])
         return true

@@ -20,7 +20,7 @@ export interface EsxiFlags {
 interface Setup {
   readonly environment: AppEnvironment
   readonly flags: EsxiFlags
-  /** The hosts of the config file. New ones are added. */
+  /** The ESXi hosts in the config file. `esxiLogin` appends new hosts to this list. */
   readonly hosts: EsxiHost[]
   readonly prompt: Prompt
   readonly signal: AbortSignal
@@ -28,7 +28,9 @@ interface Setup {
 }
 
 /**
- * Returns the login to an ESXi host. For a new host, the user has to accept its certificate before the password is read.
+ * Returns the login to an ESXi host. For a new host, the user has to accept its certificate before the password is
+ * read. Fails with `usage` for an invalid address or a missing password, with `certificate-untrusted` or
+ * `certificate-changed` if the certificate is not accepted, and with the failure of the connection.
  * @param target `[USER@]ADDRESS`, or the name of a host in the config file
  */
 export function esxiLogin(target: string, setup: Setup): Async<EsxiLogin> {
@@ -58,7 +60,10 @@ export function esxiLogin(target: string, setup: Setup): Async<EsxiLogin> {
   })
 }
 
-/** `--yes` never accepts a certificate, because the password of root depends on it. */
+/**
+ * Returns the certificate fingerprint once the user trusts it. `--yes` is not enough, because the root password is sent
+ * to that host.
+ */
 function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Setup): Async<string> {
   const expected = flags['esxi-fingerprint'] ?? []
   return safeTry(async function* () {
@@ -69,7 +74,7 @@ function acceptedFingerprint(address: string, {flags, note, prompt, signal}: Set
     if (expected.some((text) => normalizeFingerprint(text) === actual)) return ok(actual)
 
     const found = `the certificate of ${address} has the SHA-256 fingerprint ${actual}`
-    const compare = 'Compare it with the one on the console of the host, under View Support Information'
+    const compare = 'Compare the fingerprint with the one on the ESXi console, under View Support Information'
     if (expected.length > 0) return fail('certificate-changed', `${found}, not the expected one`, {hint: compare})
     if (!prompt.possible)
       return fail('certificate-untrusted', found, {hint: `${compare}. Then add: --esxi-fingerprint ${actual}`})

@@ -3,7 +3,7 @@ import type {FoundService} from '../../hosts/kind.js'
 import {addressOf} from '../../programs/program.js'
 import type {AutopilotSettings, ServiceSettings} from '../../settings/settings.js'
 
-/** Returns the services on hosts that an autopilot file does not have yet, as lines for it. */
+/** Returns a config file entry for each discovered service that the config file does not have yet. */
 export function newOnHosts(
   {services, skipped}: AutopilotSettings,
   hosted: readonly FoundService[],
@@ -14,11 +14,11 @@ export function newOnHosts(
   return hostedLines(found, names).map((line, index) => ({line, name: [...names][before + index] ?? ''}))
 }
 
-/** True if a service in the file is the one that was found on a host, whatever its name is. */
+/** True if a configured service is the same as a discovered one, even under another name. */
 function isSame(service: ServiceSettings, {host, name, nameSetting, settings = {}, type}: FoundService): boolean {
   const known = service as unknown as Readonly<Record<string, unknown>>
   const place = nameSetting === undefined ? settings : {[nameSetting]: name}
-  // Without `project`, a service means the project in its folder, whatever that is called.
+  // A service without `project` matches any Compose project in its folder.
   const isThere = Object.entries(place).every(
     ([key, value]) => (known[key] ?? (key === 'project' ? value : key === nameSetting && service.name)) === value,
   )

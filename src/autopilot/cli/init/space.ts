@@ -5,7 +5,7 @@ import type {ServiceEstimate} from '../../estimate/storage.js'
 import {leftOut} from '../../file/guests-of.js'
 import {draftOf} from '../../hosts/proxmox.js'
 
-/** The facts about the cluster that the questions need. */
+/** The facts about the cluster that the setup wizard needs. */
 export interface Surroundings {
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
@@ -23,8 +23,8 @@ interface Space {
 }
 
 /**
- * Checks whether the backups fit, with each guest on the storage that the new config file would give it. Both the question about
- * the storage and the final warning use this, so that they cannot disagree.
+ * Checks whether the guest backups fit on the storages that the new config file would use. The storage question and the
+ * final warning both call this function, so they cannot disagree.
  * @param storage the chosen storage; by default the best one
  * @param except names, VMIDs or selectors of excluded guests
  */

@@ -11,7 +11,7 @@ import {systemdUnit} from '../programs/systemd-unit.js'
 
 const NAME = 'homelab-autopilot'
 /** Environment variables that are copied to the unit, so that the daemon finds the same files. */
-const PASSED = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
+const PASSED_VARIABLES = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
 /**
  * The daemon's PATH. The calling shell's PATH is not copied, because other users may be able to write to its folders.
  */
@@ -53,7 +53,7 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
     text: systemdUnit({
       command,
       environment: {
-        ...Object.fromEntries(PASSED.flatMap((name) => (env[name] ? [[name, env[name]]] : []))),
+        ...Object.fromEntries(PASSED_VARIABLES.flatMap((name) => (env[name] ? [[name, env[name]]] : []))),
         PATH: isRoot ? SYSTEM_PATH : `${path.join(home, '.local/bin')}:${SYSTEM_PATH}`,
       },
       ...(isRoot && {user: 'root'}),

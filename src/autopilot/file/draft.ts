@@ -156,12 +156,12 @@ export function hostedLines(hosted: readonly FoundService[], taken: Set<string>)
  * Discovers the services that run on hosts. Fails with the failure of the first host that cannot be scanned, such as
  * `unreachable`.
  * @param hosts SSH destinations, `localhost` for this machine, or e.g. `plugin:incus`
- * @param place the config file, next to which the plugins are stored
+ * @param configFile the config file, next to which the plugins are stored
  */
 export async function servicesOnHosts(
   hosts: readonly string[],
   programs: Programs,
-  place: Parameters<typeof pluginOf>[1],
+  configFile: Parameters<typeof pluginOf>[1],
   setup?: HostSetup,
 ): Promise<Result<ReadonlyMap<string, readonly FoundService[]>, Failure>> {
   const found = new Map<string, readonly FoundService[]>()
@@ -170,7 +170,7 @@ export async function servicesOnHosts(
     const services = await kind.find(
       host.slice(kind.prefix.length),
       programs,
-      (plugin) => pluginOf({plugin}, place),
+      (plugin) => pluginOf({plugin}, configFile),
       setup,
     )
     if (services.isErr()) return err(services.error)

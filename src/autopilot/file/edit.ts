@@ -39,7 +39,7 @@ export function withServices(before: string, lines: readonly string[], section =
  */
 export function withoutService(before: string, name: string, remark: string): string {
   const {items, text} = servicesIn(before)
-  const item = items.find((one) => one.name === name)
+  const item = items.find((candidate) => candidate.name === name)
   if (item === undefined) return before
   const indent = indentAt(text, item.start)
   const [from, to] = [text.lastIndexOf('\n', item.start) + 1, nextLine(text, item.end)]
@@ -56,11 +56,11 @@ function servicesIn(text: string, section = 'services'): Services {
   const root: unknown = document.contents
   if (!isMap(root)) return {text, items: []}
   const global: unknown = root.get('global', true)
-  const map = [root, global].filter((one): one is YAMLMap => isMap(one)).find((one) => one.has(section))
+  const map = [root, global].filter((node): node is YAMLMap => isMap(node)).find((node) => node.has(section))
   const key = map?.items.find((pair) => isScalar(pair.key) && pair.key.value === section)?.key
   const seq: unknown = map?.get(section, true)
   if (root.flow === true || map?.flow === true || (isSeq(seq) && seq.flow === true && seq.items.length > 0)) {
-    for (const one of [root, map, seq]) if (isMap(one) || isSeq(one)) one.flow = false
+    for (const node of [root, map, seq]) if (isMap(node) || isSeq(node)) node.flow = false
     return servicesIn(document.toString({lineWidth: 0, flowCollectionPadding: false}), section)
   }
 

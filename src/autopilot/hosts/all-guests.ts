@@ -56,7 +56,7 @@ export class AllGuests {
     const seen = await this.identified(pve, guests, before, isQuick)
     // A guest that is missing from the list may still exist: the login may lack the privilege to see it, or it may be
     // migrating.
-    const missing = before.filter((one) => !one.isGone && !guests.some(({vmid}) => vmid === one.vmid))
+    const missing = before.filter((known) => !known.isGone && !guests.some(({vmid}) => vmid === known.vmid))
     const deleted = new Set<number>()
     for (const {vmid} of missing) if ((await inventory.isFree(vmid)).unwrapOr(false)) deleted.add(vmid)
     return ok(nextGuests(before, seen, this.autopilot.settings.guests?.listed ?? [], (vmid) => deleted.has(vmid)))

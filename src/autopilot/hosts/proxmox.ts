@@ -58,7 +58,9 @@ export class AutopilotInventory extends Service {
    */
   draft(wanted?: string): ResultAsync<AutopilotDraft, Failure> {
     return this.cluster.resources().andThen((resources) => {
-      const names = new Set(resources.storages.flatMap((one) => (one.content.includes('backup') ? one.storage : [])))
+      const names = new Set(
+        resources.storages.flatMap((candidate) => (candidate.content.includes('backup') ? candidate.storage : [])),
+      )
       return wanted === undefined || names.has(wanted)
         ? ok(draftOf(resources, wanted, []))
         : fail('not-found', `no storage "${wanted}" for backups found`, {hint: `Storages: ${[...names].join(', ')}`})
@@ -74,10 +76,13 @@ export class AutopilotInventory extends Service {
       {parallel: READS},
     )
     const packagesOf = (vmid: number): PackageManager | undefined => {
-      const one = found.find(({target}) => target === String(vmid))
-      return one?.ok === true ? one.value : undefined
+      const result = found.find(({target}) => target === String(vmid))
+      return result?.ok === true ? result.value : undefined
     }
-    return {...draft, services: draft.services.map((one) => ({...one, ...defined({packages: packagesOf(one.vmid)})}))}
+    return {
+      ...draft,
+      services: draft.services.map((service) => ({...service, ...defined({packages: packagesOf(service.vmid)})})),
+    }
   }
 
   /** Compares a config file with the cluster. Fails with the failure of the cluster request. */
@@ -140,7 +145,7 @@ export function draftOf(
       const {node, status, type, vmid} = guest
       const unique = newServiceName(guest, names)
       names.add(unique)
-      const here = ranked.filter((one) => one.node === node)
+      const here = ranked.filter((candidate) => candidate.node === node)
       const used = here.find(({storage}) => storage === best) ?? here[0]
       const other = used?.storage === best ? undefined : used?.storage
       const isSameNode = used !== undefined && rank(used) === 0

@@ -109,7 +109,7 @@ export default class AutopilotInit extends InitCommand {
       ({name, vmid}) => !except.includes(name) && !except.includes(String(vmid)),
     )
     await reportGuests(this, guests, storage)
-    await this.warnOfRoom(storage, except)
+    await this.warnIfNoSpace(storage, except)
     await this.prepareCopies(settings)
     for (const line of await passwordLines(settings, copies)) this.note(line)
     await this.reportFileSpace(settings)

@@ -25,7 +25,7 @@ import type {ChoiceFlags, Topic} from './choices.js'
 import {DiscoveryCommand} from './discovery-command.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {nextSteps} from './next-steps.js'
-import {spaceFor, type Surroundings} from './space.js'
+import {spaceFor, type ClusterFacts} from './space.js'
 import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
 
 const WITHOUT_CLUSTER =
@@ -43,7 +43,7 @@ export abstract class InitCommand extends DiscoveryCommand {
   protected isAsked = false
   protected override readonly needsCurrentFile = true
 
-  private around: Surroundings | undefined
+  private clusterFacts: ClusterFacts | undefined
 
   /** Returns the questions of the setup wizard. There are none if the config file exists. */
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
@@ -54,17 +54,17 @@ export abstract class InitCommand extends DiscoveryCommand {
     const context = await currentContext(this.environment, flags['context'] as string | undefined)
     this.isAsked = true
     if (context === undefined) this.note(WITHOUT_CLUSTER)
-    else this.around = await this.surroundings(file)
-    return initQuestions(this.around, typed, this.environment)
+    else this.clusterFacts = await this.readClusterFacts(file)
+    return initQuestions(this.clusterFacts, typed, this.environment)
   }
 
   /** Reads the guests and storages, and estimates the size of the backups with the default answers. */
-  private async surroundings(file: string): Promise<Surroundings> {
+  private async readClusterFacts(file: string): Promise<ClusterFacts> {
     const draft = await this.unwrap((await this.use(AutopilotInventory)).draft())
     const {guests, storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
     this.progress.start('estimate the size of the backups')
     const settings = await this.unwrap(this.load({file, text: draftText(draft, {})}))
-    const services = draft.services.map((one) => ({...one, backup: true, paths: [], exclude: []}))
+    const services = draft.services.map((service) => ({...service, backup: true, paths: [], exclude: []}))
     const autopilot = await this.openWith(settings, 'read')
     const {results} = await autopilot.part(StorageEstimates).all(services, {signal: this.signal})
     this.progress.stop()
@@ -72,16 +72,16 @@ export abstract class InitCommand extends DiscoveryCommand {
       guests: guests.filter(({template}) => !template).sort(byVmid),
       storages: storages.filter(({available, content}) => available && content.includes('backup')),
       best: draft.storage,
-      estimates: results.flatMap((one) => (one.ok ? one.value : [])),
+      estimates: results.flatMap((result) => (result.ok ? result.value : [])),
     }
   }
 
   /**
    * Warns about storages on which the backups will not fit. Only the setup wizard makes the estimate that this needs.
    */
-  protected async warnOfRoom(storage: string | undefined, except: readonly string[]): Promise<void> {
-    if (this.around === undefined) return
-    const {rooms, unknown} = spaceFor(this.around, storage, except)
+  protected async warnIfNoSpace(storage: string | undefined, except: readonly string[]): Promise<void> {
+    if (this.clusterFacts === undefined) return
+    const {rooms, unknown} = spaceFor(this.clusterFacts, storage, except)
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(lackText(room))
     if (unknown.length > 0)
       await this.warning(

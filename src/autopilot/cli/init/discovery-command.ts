@@ -19,12 +19,12 @@ type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
 export abstract class DiscoveryCommand extends AutopilotCommand {
   /** Finds the services on hosts for `--host`. */
   protected async onHosts(file: string, hosts: readonly string[], flags: HostFlags): Promise<readonly FoundService[]> {
-    const place = {file, uid: this.environment.uid}
+    const configFile = {file, uid: this.environment.uid}
     const isSimulator = hosts.length > 0 && (await this.usesSimulator())
     const simulated = isSimulator ? simulatedHosts(async () => ok(await this.pve())) : undefined
     const programs = this.programs.withSimulation(() => simulated)
     const setup = await this.hostSetup(file, hosts.length > 0 && !flags.replace, flags)
-    const found = await this.unwrap(servicesOnHosts(hosts, programs, place, setup))
+    const found = await this.unwrap(servicesOnHosts(hosts, programs, configFile, setup))
     for (const [host, services] of found)
       if (services.length === 0) this.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
     return this.withDatabases(file, [...found.values()].flat(), programs)

@@ -8,7 +8,9 @@ export function newOnHosts(
   {services, skipped}: AutopilotSettings,
   hosted: readonly FoundService[],
 ): readonly {readonly name: string; readonly line: string}[] {
-  const found = hosted.filter((one) => !services.some((service) => one.matches?.(service) ?? isSame(service, one)))
+  const found = hosted.filter(
+    (candidate) => !services.some((service) => candidate.matches?.(service) ?? isSame(service, candidate)),
+  )
   const names = new Set([...services, ...skipped].map(({name}) => name))
   const before = names.size
   return hostedLines(found, names).map((line, index) => ({line, name: [...names][before + index] ?? ''}))
@@ -17,10 +19,10 @@ export function newOnHosts(
 /** True if a configured service is the same as a discovered one, even under another name. */
 function isSame(service: ServiceSettings, {host, name, nameSetting, settings = {}, type}: FoundService): boolean {
   const known = service as unknown as Readonly<Record<string, unknown>>
-  const place = nameSetting === undefined ? settings : {[nameSetting]: name}
+  const identity = nameSetting === undefined ? settings : {[nameSetting]: name}
   // A service without `project` matches any Compose project in its folder.
-  const isThere = Object.entries(place).every(
+  const hasIdentity = Object.entries(identity).every(
     ([key, value]) => (known[key] ?? (key === 'project' ? value : key === nameSetting && service.name)) === value,
   )
-  return service.type === type && addressOf(service.host) === (host ?? 'localhost') && isThere
+  return service.type === type && addressOf(service.host) === (host ?? 'localhost') && hasIdentity
 }

@@ -14,14 +14,14 @@ import {
   rootQuestion,
   unanswered,
 } from '../add/questions.js'
-import {spaceFor, type Surroundings} from './space.js'
+import {spaceFor, type ClusterFacts} from './space.js'
 
 /**
  * Returns the questions for a new config file.
  * @param cluster undefined for a setup without Proxmox VE
  */
 export function initQuestions(
-  cluster: Surroundings | undefined,
+  cluster: ClusterFacts | undefined,
   typed: Typed,
   environment: AppEnvironment,
 ): Question[] {
@@ -102,7 +102,7 @@ const updates: Question = {
   ],
 }
 
-function clusterQuestions(cluster: Surroundings, except: readonly string[]): readonly Question[] {
+function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): readonly Question[] {
   const {best, guests, storages} = cluster
   return [
     {
@@ -144,7 +144,7 @@ function clusterQuestions(cluster: Surroundings, except: readonly string[]): rea
 }
 
 /** Describes a storage, and whether all backups fit if it is chosen. */
-function storageChoice(name: string, cluster: Surroundings, except: readonly string[]): Choice {
+function storageChoice(name: string, cluster: ClusterFacts, except: readonly string[]): Choice {
   const own = cluster.storages.filter(({storage}) => storage === name)
   const [first] = own
   const {rooms, unknown} = spaceFor(cluster, name, except)
@@ -168,7 +168,7 @@ function storageChoice(name: string, cluster: Surroundings, except: readonly str
   }
 }
 
-function copyQuestions(cluster: Surroundings | undefined, environment: AppEnvironment): readonly Question[] {
+function copyQuestions(cluster: ClusterFacts | undefined, environment: AppEnvironment): readonly Question[] {
   const others = (answers: Answers): readonly string[] =>
     [
       ...new Set(cluster?.storages.flatMap(({shared, storage, type}) => (shared || type === 'pbs' ? storage : []))),

@@ -6,7 +6,7 @@ import {leftOut} from '../../file/guests-of.js'
 import {draftOf} from '../../hosts/proxmox.js'
 
 /** The facts about the cluster that the setup wizard needs. */
-export interface Surroundings {
+export interface ClusterFacts {
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
   /** The storage that is used by default. */
@@ -28,7 +28,7 @@ interface Space {
  * @param storage the chosen storage; by default the best one
  * @param except names, VMIDs or selectors of excluded guests
  */
-export function spaceFor(cluster: Surroundings, storage: string | undefined, except: readonly string[]): Space {
+export function spaceFor(cluster: ClusterFacts, storage: string | undefined, except: readonly string[]): Space {
   const draft = draftOf(cluster, storage, [])
   const isExcluded = leftOut([...except])
   const services = draft.services.flatMap((service) => {

@@ -417,7 +417,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const uncopied = services.find((service) => !targets.some((target) => target.service === service))
     if (uncopied !== undefined && (names.length > 0 || (destination !== undefined && targets.length === 0)))
       this.fail('not-found', `${uncopied.name} is not copied to ${destination ?? 'any destination'}`, {
-        hint: 'See backup.copies in the config file',
+        hint: 'To add a destination for copies: homelab autopilot add copy',
       })
     return targets
   }

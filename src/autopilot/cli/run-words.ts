@@ -42,7 +42,7 @@ export const COPIES: RunWords<CopyResult> = {
     const what = isNew ? `copied to ${place}` : `is already in ${place}`
     return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },
-  nothing: 'nothing to copy: the config file has no backup.copies for these services',
+  nothing: 'nothing to copy: these services have no second destination. To add one: homelab autopilot add copy',
 }
 
 export const UPDATES: RunWords<UpdateResult> = {

@@ -41,7 +41,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
-    '# To change this file: homelab autopilot add, or homelab autopilot edit',
+    '# To change this file: homelab autopilot add --help, or homelab autopilot edit',
     '# To use an example, such as #except, remove its #.',
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',

@@ -197,7 +197,9 @@ async function closestFirst({drivers, settings}: Autopilot, service: ServiceSett
 function copyAt(settings: Autopilot['settings'], service: ServiceSettings, name: string): Result<Target, Failure> {
   const target = copyTargets(settings, [service]).find(({destination}) => destination.name === name)
   return target === undefined
-    ? fail('not-found', `${service.name} is not copied to ${name}`, {hint: 'See backup.copies in the config file'})
+    ? fail('not-found', `${service.name} is not copied to ${name}`, {
+        hint: 'To add a destination for copies: homelab autopilot add copy',
+      })
     : ok(target)
 }
 

@@ -104,3 +104,7 @@ export function repositoryAddress({backend, repository, root}: BackupSettings): 
 export function withoutLogin(repository: string): string {
   return repository.replace(/\/\/[^/]*@/, '//')
 }
+
+export function hasPasswordInUrl(text: string): boolean {
+  return /\/\/[^/]*:[^/]*@/.test(text)
+}

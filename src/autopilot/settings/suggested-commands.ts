@@ -2,7 +2,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 
 /** Matches a suggested `homelab autopilot` command in a message, from the colon to the end of the sentence or line. */
 const SUGGESTED =
-  /(?<=: )homelab autopilot (?:ack|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
+  /(?<=: )homelab autopilot (?:ack|add|edit|backup|check|notify|restore-test|resume|rollback|runs|status)\b.*?(?=[.;,](?: |$)|$)/gm
 
 /** Adds `--local` to the commands that a text suggests, so that they are not forwarded to the deployed autopilot. */
 export function withLocalFlag(text: string): string {

@@ -5,7 +5,7 @@ import {findAutopilotFile} from '../../autopilot/file/load.js'
 import {checkEditable, replaceConfig} from '../../autopilot/file/save.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
-import type {Failure} from '../../domain/failure.js'
+import {failure, type Failure} from '../../domain/failure.js'
 
 export default class AutopilotEdit extends AutopilotCommand {
   static override summary = 'Edit the autopilot config file, and validate it before saving.'
@@ -57,11 +57,11 @@ export default class AutopilotEdit extends AutopilotCommand {
         return text
       }
 
-      const {hint: _hint, ...invalid} = settings.error
+      const invalid = settings.error
       if (!this.prompt.possible) this.failAndKeepText(invalid)
       await reportFailure(invalid, this.runtime, false)
       const again = await this.prompt.confirm('Edit the file again?', '--no-input', true)
-      if (!again.unwrapOr(false)) this.failAndKeepText({...invalid, message: `${file} was not changed`})
+      if (!again.unwrapOr(false)) this.failAndKeepText(failure(invalid.kind, `${file} was not changed`))
     }
   }
 

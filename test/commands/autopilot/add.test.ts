@@ -127,6 +127,7 @@ describe('autopilot add and autopilot edit', () => {
 
   it('names the flag that a channel type or check type lacks or does not have', async () => {
     await isRefused('add alert slack', 2, '--url-file')
+    await isRefused('add alert slack --url https://example.org/hook', 2, '--url-file')
     await isRefused('add alert email --to me@example.org', 2, '--smtp-host')
     await isRefused('add alert slack --chat-id 1', 2, '--chat-id cannot be used')
     await isRefused('add check web command --new', 2, '--command')

@@ -601,7 +601,7 @@ describe('autopilot', () => {
 
   it('names the file that it has written in the command to try it', async () => {
     const {stdout} = await cluster.run(['autopilot', 'init', '--file', 'my lab.yaml'], {configDir: home})
-    expect(stdout).to.contain("homelab autopilot backup run --dry-run --file 'my lab.yaml'\n")
+    expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml' ")
   })
 
   it('installs a unit for the user, which finds the same files', async () => {

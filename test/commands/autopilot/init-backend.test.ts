@@ -62,7 +62,7 @@ describe('the backend that autopilot init writes', () => {
   })
 
   it('is the one from --backend', async () => {
-    expect((await init('--backend', 'restic')).stderr).to.contain('will fail until')
+    expect((await init('--backend', 'restic')).stderr).to.contain('backups of files will fail')
     program('restic')
     expect((await init('--backend', 'files', '--replace')).backend).to.equal('files')
   })

@@ -71,7 +71,7 @@ describe('a first autopilot file', () => {
     const full = draftText(draft, {context: 'my: lab', root: '/srv', except: ['tag=test', '105']})
     expect(full.split('\n')).to.include.members([
       ...['hypervisor: {context: "my: lab"}', '  storage: nas  # Proxmox storage for VMs and containers'],
-      ...['  root: /srv  # folder on this computer for files', 'except: [tag=test, "105"]'],
+      ...['  root: /srv  # folder on this machine for file backups', 'except: [tag=test, "105"]'],
       '  - {name: 1st, type: vm, vmid: 7, storage: local, health_checks: []}  # on its own node',
     ])
     expect(parse(full)).to.deep.include({guests: 'all'})

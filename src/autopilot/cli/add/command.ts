@@ -165,7 +165,7 @@ export abstract class AddCommand extends AutopilotCommand {
           ...invalid,
           kind: 'usage',
           message: `cannot add ${addition.noun} ${addition.name}: ${invalid.message}`,
-          hint: 'Nothing was added. Correct the value and try again',
+          hint: `Nothing was added; ${invalid.hint}`,
         }),
       )
       return ok({file, text, insertions, settings})

@@ -11,7 +11,7 @@ import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
 import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
 import {AutopilotInventory} from '../../hosts/proxmox.js'
 import {validName} from '../../settings/known-guest.js'
-import {repositoryAddress} from '../../settings/location.js'
+import {hasPasswordInUrl, repositoryAddress} from '../../settings/location.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../settings/settings.js'
 import {destinationsOf} from '../../settings/target.js'
 import {doesAnswer, isSameAddress} from '../../state/backup-folder.js'
@@ -31,7 +31,7 @@ export interface CopyAddress {
  * password.
  */
 export function parseDestination(typed: string, environment: AppEnvironment): Result<CopyAddress, Failure> {
-  if (/\/\/[^/]*:[^/]*@/.test(typed)) {
+  if (hasPasswordInUrl(typed)) {
     return fail(
       'usage',
       'the URL of the destination contains a password, which other users can see in a command line',

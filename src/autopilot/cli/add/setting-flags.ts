@@ -2,13 +2,14 @@ import path from 'node:path'
 import {Flags, type Interfaces} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {CommandError} from '../../../cli/command-error.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {isSecret, type ChannelSettings} from '../../channels/kind.js'
 import type {Fields} from '../../services/kind.js'
 import {typedAnswer, unanswered} from './questions.js'
-import type {Typed} from '../../../cli/ask-missing.js'
 
 /** A notification channel type or a health check type. Its settings determine the flags and questions of `autopilot add`. */
 export interface Kind {
@@ -59,13 +60,25 @@ export function settingFlags(kinds: readonly Kind[]): Interfaces.FlagInput {
       return `${types.join(', ')}: ${label}.`
     })
     const description = meanings.join(' ')
-    if (schema === undefined)
+    if (schema === undefined) {
       flags[flag] = textFlag(`Read a secret from this file (- for stdin). ${description}`, 'FILE')
-    else if (schema.safeParse(true).success) flags[flag] = Flags.boolean({allowNo: true, description})
-    else flags[flag] = textFlag(description, key.split('_').at(-1)!.toUpperCase())
+      flags[flag.replace(/-file$/, '')] = refusedSecretFlag(flag)
+    } else if (schema.safeParse(true).success) {
+      flags[flag] = Flags.boolean({allowNo: true, description})
+    } else {
+      flags[flag] = textFlag(description, key.split('_').at(-1)!.toUpperCase())
+    }
   }
 
   return flags
+}
+
+/** People will try `--url` for a webhook. This hidden flag explains what to use instead. */
+function refusedSecretFlag(fileFlag: string) {
+  const refusal = failure('usage', 'a secret cannot be passed as a flag, because other users can see command lines', {
+    hint: `Omit the flag to be asked, or use --${fileFlag} FILE (- for stdin)`,
+  })
+  return Flags.string({helpValue: 'SECRET', hidden: true, parse: () => Promise.reject(new CommandError(refusal))})
 }
 
 /**

@@ -107,7 +107,7 @@ function serverLimitations(service: ServiceSettings, {programs, settings}: Autop
   const onlyHere: Limitation = {
     feature: 'restore',
     text: 'all backups are stored on the shares of this Unraid server, and would be lost with its array',
-    remedy: 'Add a destination on another machine to backup.copies',
+    remedy: 'Add a destination on another machine: homelab autopilot add copy',
   }
   const isOnlyHere = destinationFolders(service, settings).length === 1 + settings.copies.length
   return readServerState(service.host, programs).map(() => (isOnlyHere ? [onlyHere] : []))

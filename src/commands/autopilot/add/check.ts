@@ -9,6 +9,7 @@ import {AddCommand, addFlags, checkName, fileWithService, type Addition} from '.
 import {unanswered} from '../../../autopilot/cli/add/questions.js'
 import {kindQuestions, readSettings, settingFlags} from '../../../autopilot/cli/add/setting-flags.js'
 import type {HealthCheck} from '../../../autopilot/settings/health-check.js'
+import {hasPasswordInUrl} from '../../../autopilot/settings/location.js'
 import type {AutopilotSettings} from '../../../autopilot/settings/settings.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -50,6 +51,12 @@ export default class AutopilotAddCheck extends AddCommand {
     const name = args.service
     const kind = KINDS.find(({type}) => type === args.type)!
     const check = {type: kind.type, ...this.unwrap(readSettings(kind, KINDS, flags, this.runtime.cwd))}
+    if (Object.values(check).some((value) => hasPasswordInUrl(String(value)))) {
+      this.fail('usage', 'the URL contains a password, which other users can see in a command line', {
+        hint: 'Add this check in the editor instead: homelab autopilot edit',
+      })
+    }
+
     const addition: Addition = {
       noun: 'health check for',
       name,

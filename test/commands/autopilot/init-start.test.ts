@@ -1,0 +1,52 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {freePort} from '../../helpers/free-port.js'
+import {runCommand} from '../../helpers/run-command.js'
+
+describe('autopilot init --start without a cluster', () => {
+  let home: ConfigFolder
+  const at = (name: string): string => path.join(home.path, name)
+  beforeEach(() => {
+    home = new ConfigFolder()
+    home.write('photos/cat.txt', 'a cat')
+  })
+  afterEach(() => {
+    if (fs.existsSync(at('pid'))) process.kill(Number(home.read('pid')), 'SIGKILL')
+    home.remove()
+  })
+
+  async function init(systemctl: string) {
+    home.write('bin/systemctl', `#!/bin/sh\n${systemctl}\n`, 0o755)
+    home.write('bin/loginctl', '#!/bin/sh\necho Linger=no\n', 0o755)
+    const env = {
+      XDG_CONFIG_HOME: home.path,
+      PATH: `${at('bin')}:${process.env['PATH']}`,
+      HOMELAB_AUTOPILOT_LISTEN: `127.0.0.1:${await freePort()}`,
+    }
+    const words = 'autopilot init --folder photos --root backups --backend files --start --json'.split(' ')
+    // Any user but root, who would get a system unit.
+    return runCommand(words, {configDir: home.path, env, runtime: {uid: process.getuid!() || 1000}})
+  }
+
+  it('backs up, starts the daemon and prints its link, and reports that lingering is still off', async () => {
+    const {exitCode, json, stderr} = await init(`[ "$2" = enable ] || exit 0
+start=$(sed -n 's/^ExecStart=//p' ${at('systemd/user/homelab-autopilot.service')})
+HOMELAB_CONFIG_DIR=${home.path} setsid sh -c "exec $start" >/dev/null 2>&1 &
+echo $! > ${at('pid')}`)
+    expect(json(), stderr).to.deep.include({firstBackup: 'ok', daemon: {running: true, survivesLogout: false}})
+    expect(fs.readdirSync(at('backups/photos'))).not.to.deep.equal([])
+    expect((await fetch(json().dashboard.loginUrl)).status).to.equal(200)
+    expect(stderr).to.contain('sudo loginctl enable-linger')
+    expect(exitCode).to.equal(9)
+  })
+
+  it('reports that no daemon runs on a machine without systemd, and that the first backup failed', async () => {
+    home.write('backups/photos', 'a file where the backup folder should be')
+    const {exitCode, json} = await init('echo offline; exit 1')
+    expect(json()).to.deep.include({firstBackup: 'failed', daemon: {running: false}})
+    expect(fs.existsSync(at('systemd'))).to.equal(false)
+    expect(exitCode).to.equal(9)
+  })
+})

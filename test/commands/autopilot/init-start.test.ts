@@ -26,8 +26,8 @@ describe('autopilot init --start without a cluster', () => {
       HOMELAB_AUTOPILOT_LISTEN: `127.0.0.1:${await freePort()}`,
     }
     const words = 'autopilot init --folder photos --root backups --backend files --start --json'.split(' ')
-    // Any user but root, who would get a system unit.
-    return runCommand(words, {configDir: home.path, env, runtime: {uid: process.getuid!() || 1000}})
+    // Without a user ID, the command installs a user unit even if the test runs as root.
+    return runCommand(words, {configDir: home.path, env, runtime: {uid: undefined}})
   }
 
   it('backs up, starts the daemon and prints its link, and reports that lingering is still off', async () => {

@@ -136,7 +136,7 @@ async function install(setup: Setup): Promise<Proof> {
     return notRunning(`To try again: homelab autopilot install --start${fileWords}`)
   command.progress.start('wait for the daemon')
   const {runtime, signal} = command
-  const login = await until(async () => dashboardLogin(autopilot, runtime.uid).unwrapOr(undefined), {
+  const address = await until(async () => autopilot.state.daemons.find(autopilot.settings.file)?.dashboard, {
     clock: runtime,
     deadline: runtime.now() + STARTUP_MS,
     pauseMs: 200,
@@ -144,18 +144,20 @@ async function install(setup: Setup): Promise<Proof> {
     late: () => undefined,
   })
   command.progress.stop()
-  if (login === undefined)
+  if (address === undefined)
     return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
   // `install --start` exits with `partial` if lingering is off, and prints the fix.
   const survivesLogout = exitCode === 0
+  const duration = survivesLogout ? 'also after you log out or reboot' : 'but only until you log out; see the warning'
+  const login = dashboardLogin(autopilot, runtime.uid)
+  const dashboard = login.match(
+    ({loginUrl}) => `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):\n${loginUrl}`,
+    ({message}) => `dashboard: ${message}`,
+  )
   return {
-    fields: {daemon: {running: true, survivesLogout}, dashboard: login},
-    lines: [
-      `daemon: running, ${survivesLogout ? 'also after you log out or reboot' : 'but only until you log out; see the warning above'}`,
-      `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):`,
-      `  ${login.loginUrl}`,
-    ],
-    isOk: survivesLogout,
+    fields: {daemon: {running: true, survivesLogout}, dashboard: login.unwrapOr(undefined)},
+    lines: [`daemon: running, ${duration}`, dashboard],
+    isOk: survivesLogout && login.isOk(),
   }
 }
 

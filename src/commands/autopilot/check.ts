@@ -49,7 +49,7 @@ export default class AutopilotCheck extends AutopilotCommand {
         {key: 'cause'},
         {key: 'problem'},
       ],
-      empty: 'nothing to check; add health_checks to the services in the config file',
+      empty: 'nothing to check. To add a health check: homelab autopilot add check',
     })
   }
 }

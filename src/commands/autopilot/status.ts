@@ -102,7 +102,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         },
         {key: 'problem', isText: true, isFootnote: true},
       ],
-      empty: 'no services in the config file',
+      empty: 'no services in the config file. To add one: homelab autopilot add folder',
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
@@ -124,7 +124,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'problem', isText: true, isFootnote: true, default: rows.some(({problem}) => problem !== undefined)},
       ],
       nameKey: 'service',
-      empty: 'no services in the config file',
+      empty: 'no services in the config file. To add one: homelab autopilot add folder',
     })
   }
 }

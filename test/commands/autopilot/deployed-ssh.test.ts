@@ -45,7 +45,7 @@ describe('the SSH key of a deployed autopilot', () => {
     change(200, {unprivileged: 0})
     expect(mayEnter(200)).to.equal(false)
     const plan = (await lab.deploy('--dry-run')).json().steps.join('\n')
-    expect(plan).to.contain('for updates, in dns\n      EQUIVALENT TO ROOT')
+    expect(plan).to.contain('(for updates) in the containers dns\n      EQUIVALENT TO ROOT')
   })
 
   it('reads the backups of future guests with guests: all, but not those of excepted ones', async () => {
@@ -83,7 +83,7 @@ describe('the SSH key of a deployed autopilot', () => {
     configure({backup: {storage: 'nas', system_files: true}, services: [{...UPDATED, backup: true}, NAS]})
     expect(await plan()).not.to.match(/^.{81}/m)
     expect(await plan())
-      .to.contain('root@nas: ANY COMMAND')
+      .to.contain('root@nas: the key may run ANY COMMAND')
       .and.not.contain('EQUIVALENT TO ROOT')
     configure({services: [DNS, {...NAS, host: 'root@pve2.lan'}]})
     expect(await plan()).to.contain('root@pve2.lan is a node, so the key is EQUIVALENT TO ROOT')

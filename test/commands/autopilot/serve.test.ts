@@ -327,7 +327,11 @@ describe('autopilot install', () => {
     const {exitCode, json} = await runCommand(argv, {configDir: home.path, env, runtime: {uid}})
     const isWritten = fs.existsSync(path.join(home.path, 'systemd'))
     home.remove()
-    expect([exitCode, json().error.hint, isWritten]).to.deep.equal([8, 'homelab autopilot serve', false])
+    expect([exitCode, json().error.hint, isWritten]).to.deep.equal([
+      8,
+      'To run the autopilot in this terminal: homelab autopilot serve',
+      false,
+    ])
   })
 
   it('writes a unit of the user, and keeps one that is different', async () => {

@@ -312,7 +312,7 @@ const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; read
     file: 'src/autopilot/cli/init/x.ts',
     code: "import '../../../cli/x.js';\nawait import('../../dashboard/x.js');",
   },
-  {what: 'a job imports the catalog', file: 'src/autopilot/jobs/x.ts', code: "import '../catalog/x.js';"},
+  {what: 'a job imports the catalog', file: 'src/autopilot/jobs/backup.ts', code: "import '../catalog/x.js';"},
   {what: 'a command is the default export', file: 'src/commands/x.ts', code: 'export default class X {}'},
   {
     what: 'a topic imports an earlier one, and any of a layer below',

@@ -23,6 +23,8 @@ const directories = process.env.PATH.split(path.delimiter).filter((directory) =>
 for (const name of ['ping', 'ssh']) writeWrapper(name)
 process.env.PATH = [folder, ...directories].join(path.delimiter)
 require('./preload.cjs')
+// A parallel worker has already preloaded the guard, with the log of the main process.
+require('./policy.cjs').log.file = log
 
 // Tests stub these functions.
 const {readFileSync, truncateSync} = fs

@@ -3,7 +3,7 @@ const fs = require('node:fs')
 const net = require('node:net')
 
 // Read now, because tests replace `process.env`.
-const LOG = process.env.NETWORK_GUARD_LOG
+const log = {file: process.env.NETWORK_GUARD_LOG}
 const SUITE_NAMESPACE = process.env.NETWORK_GUARD_NAMESPACE
 
 const LOOPBACK = new net.BlockList()
@@ -40,7 +40,7 @@ function isAllowed(host) {
  */
 function refuse(attempt, code = 'ENETUNREACH') {
   try {
-    fs.appendFileSync(LOG, `${attempt}\n`)
+    fs.appendFileSync(log.file, `${attempt}\n`)
   } catch {
     // A chroot may hide the log. The attempt is refused all the same.
   }
@@ -48,4 +48,4 @@ function refuse(attempt, code = 'ENETUNREACH') {
   return Object.assign(new Error(`tests may not ${attempt}`), {code})
 }
 
-module.exports = {isAllowed, networkNamespace, refuse}
+module.exports = {isAllowed, log, networkNamespace, refuse}

@@ -4,9 +4,9 @@ const dgram = require('node:dgram')
 const dns = require('node:dns')
 const {syncBuiltinESMExports} = require('node:module')
 const net = require('node:net')
-const {isAllowed, refuse} = require('./policy.cjs')
+const {isAllowed, log, refuse} = require('./policy.cjs')
 
-const {NETWORK_GUARD_LOG, NETWORK_GUARD_NAMESPACE} = process.env
+const {NETWORK_GUARD_NAMESPACE} = process.env
 const PRELOAD_OPTION = `--require ${JSON.stringify(__filename)}`
 
 /** Replaces a method with `wrapper(callOriginal, args)`. Keeps properties such as `util.promisify.custom`. */
@@ -77,7 +77,7 @@ function guardDns(api, reject) {
 function withGuard(env) {
   const given = env.NODE_OPTIONS ?? ''
   const NODE_OPTIONS = given.includes(PRELOAD_OPTION) ? given : `${PRELOAD_OPTION} ${given}`.trim()
-  return {NETWORK_GUARD_LOG, NETWORK_GUARD_NAMESPACE, ...env, NODE_OPTIONS}
+  return {NETWORK_GUARD_LOG: log.file, NETWORK_GUARD_NAMESPACE, ...env, NODE_OPTIONS}
 }
 
 function guardChildren() {

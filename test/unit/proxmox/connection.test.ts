@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import dns from 'node:dns'
 import {once} from 'node:events'
 import type {ServerResponse} from 'node:http'
 import net from 'node:net'
@@ -390,8 +391,11 @@ describe('connection', () => {
     })
 
     it('says so when host name not found', async () => {
-      const error = (await connect('https://nowhere.invalid').request('get', '/nodes'))._unsafeUnwrapErr()
-      expect(error.problem).to.include({kind: 'not-connected', reason: 'dns'})
+      const notFound = Object.assign(new Error('getaddrinfo ENOTFOUND'), {code: 'ENOTFOUND'})
+      const lookup = sinon.stub(dns, 'lookup').yieldsAsync(notFound)
+      const answered = await connect('https://localhost').request('get', '/nodes')
+      lookup.restore()
+      expect(answered._unsafeUnwrapErr().problem).to.include({kind: 'not-connected', reason: 'dns'})
     })
 
     it('says so when something else than TLS answers', async () => {

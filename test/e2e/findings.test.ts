@@ -104,6 +104,11 @@ describe('what doctor finds while the autopilot runs', () => {
   const post = (path: string, ...data: readonly string[]): Promise<void> =>
     run('proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair]))
   const fault = (spec: FaultSpec) => cluster.simulator.faults.add(spec)
+  /** Mutes the node, because the alert about a dead node would otherwise stand in for the findings that it causes. */
+  const switchOffPve3 = () => {
+    autopilot.state.messages.mute('node pve3', undefined)
+    return fault({kind: 'node-offline', node: 'pve3'})
+  }
   /** Lets a node answer what the simulated hardware cannot. */
   const answer = (path: string, data: unknown) =>
     fault({kind: 'answer', path, data: JSON.stringify(data), times: 'always'})
@@ -178,7 +183,7 @@ describe('what doctor finds while the autopilot runs', () => {
 
   const CAUSES: Readonly<Record<string, () => Promise<unknown>>> = {
     'quorum_lost cluster quorum': () => fault({kind: 'no-quorum'}),
-    'node_down node pve3': () => fault({kind: 'node-offline', node: 'pve3'}),
+    'node_down node pve3': () => switchOffPve3(),
     'cluster_problem demo: quorum device not connected': () =>
       answer('/cluster/config/qdevice', {
         'QNetd host': '192.0.2.9:5403',
@@ -186,7 +191,7 @@ describe('what doctor finds while the autopilot runs', () => {
         State: 'Connect failed',
       }),
     'cluster_problem pve2: online, but its API does not answer': () => fault({kind: 'daemon-down', node: 'pve2'}),
-    'cluster_problem demo: quorum is lost if pve1 or pve2 fails': () => fault({kind: 'node-offline', node: 'pve3'}),
+    'cluster_problem demo: quorum is lost if pve1 or pve2 fails': () => switchOffPve3(),
     'disk_space_warning storage nas': () => fault({kind: 'storage-full', storage: 'nas'}),
     async 'cluster_problem scratch: HA has given up on it'() {
       await fault({kind: 'task-fail', type: 'qmstart', times: 'always'})
@@ -195,7 +200,7 @@ describe('what doctor finds while the autopilot runs', () => {
     async 'cluster_problem VM 102: HA waits for node pve3 (recovery)'() {
       await run('proxmox', 'ha', 'add', 'ci')
       await run('proxmox', 'ha', 'rule', 'create', 'stay', 'ci', '--nodes', 'pve3', '--strict')
-      await fault({kind: 'node-offline', node: 'pve3'})
+      await switchOffPve3()
     },
     async 'cluster_problem pve2: in HA maintenance mode'() {
       await run('proxmox', 'ha', 'add', 'git')
@@ -209,7 +214,7 @@ describe('what doctor finds while the autopilot runs', () => {
     async 'cluster_problem mail: replication to pve3 fails'() {
       await post('/nodes/pve1/qemu', 'vmid=300', 'name=mail', 'scsi0=tank:1')
       await post('/cluster/replication', 'id=300-0', 'type=local', 'target=pve3')
-      await fault({kind: 'node-offline', node: 'pve3'})
+      await switchOffPve3()
       await post('/nodes/pve1/replication/300-0/schedule_now')
     },
     'cluster_problem pool tank on pve1: degraded': () =>

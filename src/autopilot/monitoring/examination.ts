@@ -122,7 +122,7 @@ export class Examination {
 }
 
 /** The `doctor` checks that also report a problem when any node is offline. */
-const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'locks', 'quorum', 'replications'])
+const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'jobs', 'quorum', 'replications'])
 
 /**
  * Returns the alert for a `doctor` finding. If the fix is not a single `homelab` command, the next step is `doctor`, which prints it.

@@ -183,7 +183,7 @@ describe('what doctor finds while the autopilot runs', () => {
 
   const CAUSES: Readonly<Record<string, () => Promise<unknown>>> = {
     'quorum_lost cluster quorum': () => fault({kind: 'no-quorum'}),
-    'node_down node pve3': () => switchOffPve3(),
+    'node_down node pve3': () => fault({kind: 'node-offline', node: 'pve3'}),
     'cluster_problem demo: quorum device not connected': () =>
       answer('/cluster/config/qdevice', {
         'QNetd host': '192.0.2.9:5403',

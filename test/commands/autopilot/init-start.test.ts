@@ -27,7 +27,7 @@ describe('autopilot init --start without a cluster', () => {
     }
     const words = 'autopilot init --folder photos --root backups --backend files --start --json'.split(' ')
     // Without a user ID, the command installs a user unit even if the test runs as root.
-    return runCommand(words, {configDir: home.path, env, runtime: {uid: undefined}})
+    return runCommand(words, {configDir: home.path, env, runtime: {uid: undefined as never}})
   }
 
   it('backs up, starts the daemon and prints its link, and reports that lingering is still off', async () => {

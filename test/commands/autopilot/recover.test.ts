@@ -293,7 +293,7 @@ describe('autopilot recover', () => {
         expect((await run('new', `autopilot recover --kit kit.yaml ${flags}`)).stderr).not.to.contain('Has the old')
       const {stderr, stdout} = await run('new', 'autopilot recover --kit kit.yaml', EXIT_CODES['not-supported'])
       expect(stdout).to.contain('Services recovered: 3 of 3')
-      expect(stderr).to.match(/Has the old autopilot[^]*systemd does not run/)
+      expect(stderr).to.match(/Has the old autopilot[^]*systemd is not running/)
     } finally {
       clearInterval(typing)
       Object.defineProperty(process, 'stdin', original)

@@ -20,6 +20,8 @@ import {checkWritable, isSameDisk, localPath} from './folders.js'
 /** The `max_age` of a disk that is connected about once a week. */
 export const REMOVABLE_MAX_AGE = '10d'
 
+const EXISTING_REPOSITORY = 'The destination already has a restic repository. Pass its password with --password-file'
+
 /** A destination for copies, with the config key that its address belongs under. */
 export interface CopyAddress {
   readonly key: 'repository' | 'root' | 'storage'
@@ -118,7 +120,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
     }
 
     return ok()
-  })
+  }).mapErr((failed) => (failed.message.includes('wrong password') ? {...failed, hint: EXISTING_REPOSITORY} : failed))
 }
 
 /** A new folder on a mounted disk is created. A missing folder on the system disk is more likely a missing mount point. */

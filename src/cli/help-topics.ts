@@ -35,7 +35,7 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     auth: 'Log in to a cluster, log out and check your privileges.',
     autopilot: 'Automate backups, restore tests, updates and monitoring.',
-    'autopilot add': 'Add a folder, Compose project, copy, alert or health check.',
+    'autopilot add': 'Add folders, projects, copies, alerts and checks.',
     'autopilot backup': 'Back up services, and verify or restore backups.',
     'autopilot repository': 'Maintain an append-only repository.',
     'autopilot token': 'Manage tokens for the dashboard, API and metrics.',

@@ -36,6 +36,7 @@ const VALUE_TYPES = [
 ]
 
 const EVENT_MEANINGS = {
+  summary: 'The weekly summary of backups, copies, restore tests and open problems.',
   backup_success: 'A backup succeeded.',
   backup_failed: 'A backup failed, or a problem finding was opened, such as a missing disk or a damaged backup.',
   backup_stale: 'A service has no recent backup, or a destination has no recent backup copy.',

@@ -34,12 +34,16 @@ const MAX_SLEEP_MS = 30_000
 const RESUME_MS = 5 * 60_000
 /** How often the daemon checks whether its config file has changed. */
 const RELOAD_MS = 15_000
+/** After the daemon starts, a due weekly summary waits this long, so that scans and missed backups can finish first. */
+const WARM_UP_MS = 10 * 60_000
 
 /** Backs up, updates and monitors services on their schedules until the daemon is stopped. */
 export class Daemon {
   private readonly runs: DaemonRuns
   private readonly started = new Set<Promise<void>>()
   private readonly outage: StateOutage
+  private readonly startedAt: number
+  private isWarm = false
 
   /**
    * @param log writes a line to the daemon's log
@@ -51,6 +55,7 @@ export class Daemon {
     private readonly changed: () => Promise<Autopilot | undefined> = async () => undefined,
   ) {
     this.runs = new DaemonRuns(autopilot, log)
+    this.startedAt = autopilot.timing.now()
     this.outage = new StateOutage(autopilot, log)
   }
 
@@ -179,7 +184,9 @@ export class Daemon {
       // Without a working state database, run only backups. Updates must record their rollback point, and restore tests
       // their temporary guest.
       const jobs = this.runs.jobs.filter(({name}) => name === 'backup' || !this.autopilot.state.isTemporary)
-      for (const job of jobs) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
+      this.isWarm ||= Math.abs(timing.now() - this.startedAt) >= WARM_UP_MS
+      const ready = jobs.filter(({name}) => name !== 'summary' || this.isWarm)
+      for (const job of ready) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))
       const now = timing.now()
       // The second condition prevents a long pause in retries after the system clock was set back.
       if (now >= resumeAt || resumeAt > now + RESUME_MS) {

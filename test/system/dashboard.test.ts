@@ -164,7 +164,7 @@ describe('dashboard', () => {
       await page.waitForSelector('[data-busy]', {state: 'detached'})
       await page.evaluate(axe.source)
       if (address === 'backups')
-        expect(await page.locator('.survival th').allTextContents()).to.include.members(['nas', 'pve1', 'usb'])
+        expect(await page.locator('.survival th').allTextContents()).to.include.members(['nas', 'pve1'])
       if (/^services\/git(\?|$)/.test(address)) await page.waitForSelector('.uplot')
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({colorScheme})
@@ -220,7 +220,8 @@ describe('dashboard', () => {
     await page.evaluate('document.body.dataset.mark = "same page"')
     await page.waitForSelector('[role=status] >> text=1 ok')
     expect(await page.getAttribute('body', 'data-mark')).to.equal('same page')
-    expect(await page.textContent('table')).to.contain('nas:backup/vzdump-qemu-100')
+    expect(await page.textContent('table')).to.contain('Backup from ')
+    expect(await page.getAttribute('td.text [title]', 'title')).to.contain('nas:backup/vzdump-qemu-100')
     expect(complaints).to.deep.equal([])
   })
 

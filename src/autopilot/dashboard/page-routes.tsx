@@ -90,7 +90,15 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   app.get('/runs/:run', (c) => {
     const found = facts.run(c.req.param('run'))
     if (found.isErr()) return showError(c, found.error)
-    return show(c, <RunPage run={found.value} transfers={facts.transfers()} clock={clock()} />)
+    return show(
+      c,
+      <RunPage
+        run={found.value}
+        backupTimes={facts.backupTimes(found.value)}
+        transfers={facts.transfers()}
+        clock={clock()}
+      />,
+    )
   })
 
   // Earlier versions served the alerts at /messages.

@@ -47,7 +47,8 @@ function StorageUsage(storage: GrowingStorage) {
     <>
       <Meter fraction={usedFraction(storage)} tone={toneOfStorage(storage)} />
       <p class="detail">
-        {storageName(storage)}: {storageUsage(storage)}.{storage.daysLeft === undefined && ' No growth is forecast.'}
+        {storageName(storage)}: {storageUsage(storage)}
+        {storage.daysLeft === undefined && ', no forecast'}
       </p>
     </>
   )

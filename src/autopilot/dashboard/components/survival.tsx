@@ -18,6 +18,8 @@ export function SurvivalTable({
   readonly scenarios: readonly Scenario[]
   readonly clock: PageClock
 }) {
+  // Losses that affect no service share one row.
+  const harmless = scenarios.filter(({survivors}) => survivors.every((survivor) => !isAffected(survivor)))
   return (
     <table class="survival">
       <thead>
@@ -27,21 +29,33 @@ export function SurvivalTable({
         </tr>
       </thead>
       <tbody>
-        {scenarios.map(({lost, survivors}) => (
+        {scenarios
+          .filter((scenario) => !harmless.includes(scenario))
+          .map(({lost, survivors}) => (
+            <tr>
+              <th scope="row">{DISASTERS[lost] ?? lost}</th>
+              <td>
+                <Outcome survivors={survivors} clock={clock} />
+              </td>
+            </tr>
+          ))}
+        {harmless.length > 0 && (
           <tr>
-            <th scope="row">{DISASTERS[lost] ?? lost}</th>
+            <th scope="row">{harmless.map(({lost}) => DISASTERS[lost] ?? lost).join(', ')}</th>
             <td>
-              <Outcome survivors={survivors} clock={clock} />
+              <State tone="good">No service is affected</State>
             </td>
           </tr>
-        ))}
+        )}
       </tbody>
     </table>
   )
 }
 
+const isAffected = ({isThere, state}: Survivor): boolean => isThere !== true || state !== 'ok'
+
 function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; readonly clock: PageClock}) {
-  const affected = survivors.filter(({isThere, state}) => isThere !== true || state !== 'ok')
+  const affected = survivors.filter((survivor) => isAffected(survivor))
   const groups = new Map<string, Survivor[]>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
     const {place, problem = 'no backup would survive', state} = survivor
@@ -71,5 +85,5 @@ function summaryOf(affected: readonly Survivor[]): [Tone, string] {
   const unknown = affected.filter(({state}) => state === 'unknown').length
   if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost`]
   if (unknown > 0) return ['warn', `Unknown for ${counted(unknown, 'service')}`]
-  return ['good', affected.length === 0 ? 'No service is affected' : 'Every service can be restored']
+  return ['good', 'Every service can be restored']
 }

@@ -13,7 +13,7 @@ import type {Health} from '../../settings/health.js'
 import {healthRows, type HealthRow} from '../../monitoring/health-rows.js'
 import {isOfService, monitored} from '../../settings/monitored.js'
 import {knownBackups} from '../../jobs/backups.js'
-import {primaryTarget} from '../../settings/target.js'
+import {primaryTarget, targetsOf} from '../../settings/target.js'
 import {failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
 import type {ServiceStep} from '../../state/state.js'
 import type {Autopilot} from '../../autopilot.js'
@@ -232,6 +232,16 @@ export class Facts {
       if (run === undefined) return err(failure('not-found', `run "${id}" not found`))
       return ok({...runRow(run), active: state.activeRuns().has(id), steps})
     })
+  }
+
+  /** Returns the times of the backups that the steps of a run can refer to, by backup ID, in ms since 1970. */
+  backupTimes({steps}: RunDetails): Map<string, number> {
+    const {catalog, settings} = this.autopilot
+    const names = new Set(steps.map(({service}) => service.split('@')[0]))
+    const targets = settings.services
+      .filter(({name}) => names.has(name))
+      .flatMap((service) => targetsOf(settings, service))
+    return new Map(targets.flatMap((target) => catalog.replicas(target)).map(({receipt}) => [receipt.id, receipt.time]))
   }
 
   /**

@@ -4,7 +4,16 @@ import type {TransferStatus} from '../../settings/transfer.js'
 import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
 import {BackUpAllButton} from '../components/form.js'
 import {Page} from '../components/layout.js'
-import {Ago, capitalized, Meter, NextJobs, runState, State, stepState} from '../components/indicators.js'
+import {
+  Ago,
+  capitalized,
+  Meter,
+  NextJobs,
+  runState,
+  State,
+  stepState,
+  TextWithCommands,
+} from '../components/indicators.js'
 import {TransferList} from '../components/transfers.js'
 import {servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
@@ -71,11 +80,13 @@ function counts({failed, ok, open}: Pick<RunDetails, 'failed' | 'ok' | 'open'>):
 
 interface RunProps {
   readonly run: RunDetails
+  /** The time of each stored backup by its ID, in ms since 1970. */
+  readonly backupTimes: ReadonlyMap<string, number>
   readonly transfers: readonly TransferStatus[]
   readonly clock: PageClock
 }
 
-export function RunPage({clock, run, transfers}: RunProps) {
+export function RunPage({backupTimes, clock, run, transfers}: RunProps) {
   const [tone, word] = runState(run)
   const ended = run.ok + run.failed
   const own = transfers.filter(({name}) => run.active && run.steps.some(({service}) => service === name))
@@ -84,7 +95,7 @@ export function RunPage({clock, run, transfers}: RunProps) {
       <div class="title">
         <h1>{capitalized(run.kind)}</h1>
         <p role="status" data-busy={run.active ? '' : undefined}>
-          <State tone={tone}>{word}</State> {counts(run)}
+          <State tone={tone}>{word}</State> <span class="quiet">· {counts(run)}</span>
         </p>
       </div>
       <p class="quiet">
@@ -111,6 +122,7 @@ export function RunPage({clock, run, transfers}: RunProps) {
         <tbody>
           {run.steps.map((step) => {
             const [stepTone, outcome] = stepState(step)
+            const backupTime = backupTimes.get(step.summary ?? '')
             const hint = step.result?.['hint']
             return (
               <tr>
@@ -123,9 +135,18 @@ export function RunPage({clock, run, transfers}: RunProps) {
                 </td>
                 <td class="number">{durationOf(step, clock.now)}</td>
                 <td class="text">
-                  {step.summary}
+                  {backupTime === undefined ? (
+                    step.summary
+                  ) : (
+                    <span title={step.summary}>Backup from {clock.dateAndAge(backupTime)}</span>
+                  )}
                   {[hint, restoreLocation(step), ...undoLines(step)].map(
-                    (text) => typeof text === 'string' && <small>{text}</small>,
+                    (text) =>
+                      typeof text === 'string' && (
+                        <small>
+                          <TextWithCommands text={text} />
+                        </small>
+                      ),
                   )}
                 </td>
               </tr>

@@ -157,7 +157,7 @@ describe('autopilot serve', () => {
         write(JSON.stringify({services: [photos, {...photos, name: 'films', health_checks: undefined}]}))
         await until('/api/v1/services', /photos/)
         write('services: [')
-        await until('/', /autopilot file/)
+        await until('/', /cannot use the changed config file/)
         expect(await until('/api/v1/services', /./)).to.contain('photos')
         write(JSON.stringify({services: [{...photos, name: 'music'}]}))
         expect(await until('/api/v1/services', /music/)).not.to.contain('photos')
